@@ -58,8 +58,7 @@ impl Node {
             NodeUp { packs: config.packs.clone(), level: own_level(), grace_ms: config.grace_ms };
         self.insist(up.into()).await.map_err(|error| self.explained(error, config))?;
         if let Some(pack) = self.first_pack(&config.packs).await {
-            self.insist(ActivatePack { pack }.into()).await?;
-            self.is_founder.store(true, Ordering::Release);
+            self.begin_with(pack).await?;
         }
         if self.is_founder.load(Ordering::Acquire) && !self.has_peers() {
             self.insist(RaiseLevel { level: own_level() }.into()).await?;
@@ -67,11 +66,26 @@ impl Node {
         Ok(())
     }
 
+    /// Puts a new cluster to work. All its nodes try that at once. The quickest may have raised the behaviour level by now, and
+    /// from then on a studio's rules are refused until they are stored: that is no refusal of this node.
+    async fn begin_with(&self, pack: PackRef) -> Result<(), StartError> {
+        match self.insist(ActivatePack { pack }.into()).await {
+            Ok(()) => self.is_founder.store(true, Ordering::Release),
+            Err(StartError::Refused(_)) if self.has_pack() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    fn has_pack(&self) -> bool {
+        self.read(|machine, _| machine.active_pack().is_some()).value
+    }
+
     /// With which pack a new cluster begins, if this one has none: the first of these that all its nodes have. Some may be
     /// of an older build, and whoever lacks the active pack is not let in.
     async fn first_pack(&self, packs: &[PackRef]) -> Option<PackRef> {
         let until = now() + FOUNDING_PATIENCE;
-        while self.read(|machine, _| machine.active_pack().is_none()).value {
+        while !self.has_pack() {
             let is_late = now() >= until;
             if is_late || self.levels().members.values().all(Option::is_some) {
                 let common = self.read(|machine, _| {
@@ -101,5 +115,25 @@ impl Node {
             }
             _ => error,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serverv2_machine::{Digest, NodeId};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn who_comes_second_with_the_first_rules_of_a_cluster_starts_all_the_same() {
+        let dir = tempfile::tempdir().unwrap();
+        let rules = PackRef { engine: "studio".into(), digest: Digest([7; 32]) };
+        let config = NodeConfig::new(NodeId(1), dir.path().to_owned());
+        let config = NodeConfig { packs: vec![rules.clone()], ..config };
+        let (node, gate) = Node::start(&config).await.unwrap();
+        let (node, _feed) = node.join_in(config, &gate).await.unwrap();
+        assert!(node.activate_pack(rules.clone()).await.is_err(), "nobody has stored them yet");
+        node.begin_with(rules).await.unwrap();
+        node.shutdown().await;
     }
 }
