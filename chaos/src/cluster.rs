@@ -175,7 +175,11 @@ impl Cluster {
     /// Starts those of these nodes that do not run, at once, and waits until they are ready.
     pub(crate) async fn start_nodes(&self, places: &[usize]) -> Result<(), Broken> {
         let starting = places.iter().map(|at| self.start_node(*at));
-        futures::future::join_all(starting).await.into_iter().collect()
+        let started = futures::future::join_all(starting).await;
+        // Of all: the first may only have waited for another one.
+        let failed: Vec<_> =
+            started.into_iter().filter_map(|it| Some(it.err()?.to_string())).collect();
+        if failed.is_empty() { Ok(()) } else { Err(Broken::new("start nodes", failed.join("\n"))) }
     }
 
     async fn start_node(&self, at: usize) -> Result<(), Broken> {

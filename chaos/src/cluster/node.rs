@@ -128,12 +128,17 @@ impl Node {
         let ready = tokio::time::timeout(READY_PATIENCE, self.log.ready(self.life));
         let process = self.process.as_mut();
         let process = process.ok_or_else(|| Broken::new(&doing, "it was not started"))?;
-        tokio::select! {
-            ready = ready => ready.doing(&doing),
-            Some(status) = process.end_within(READY_PATIENCE) => {
-                Err(Broken::new(doing, format!("it ended: {status}")))
-            }
-        }
+        let why = tokio::select! {
+            ready = ready => match ready {
+                Ok(()) => return Ok(()),
+                Err(_) => format!("it is not ready after {READY_PATIENCE:?}"),
+            },
+            Some(status) = process.end_within(READY_PATIENCE) => format!("it ended: {status}"),
+        };
+        Err(Broken::new(
+            doing,
+            format!("{why}. Its last words:\n{}", self.log.last_words(self.life)),
+        ))
     }
 
     /// Ends it at once (SIGKILL), reaps it, and reads the rest of what it wrote. `None`: it was not running.

@@ -15,6 +15,8 @@ use crate::broken::{Broken, Doing as _};
 
 /// The folder of logs in the evidence.
 pub(crate) const FOLDER: &str = "logs";
+/// Lines that are shown of a node that does not start.
+const LAST_LINES: usize = 8;
 
 /// Where the log of a node is.
 pub(crate) fn path(evidence: &Path, place: usize) -> PathBuf {
@@ -41,10 +43,23 @@ impl Log {
 
     /// Whether some life has written this.
     pub(crate) fn says(&self, life: u32, words: &str) -> bool {
+        self.lines_of(life).iter().any(|line| line.contains(words))
+    }
+
+    /// The last lines of some life, for whoever has the terminal and not the files.
+    pub(crate) fn last_words(&self, life: u32) -> String {
+        let lines = self.lines_of(life);
+        lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")
+    }
+
+    fn lines_of(&self, life: u32) -> Vec<String> {
         let text = std::fs::read(&self.path).unwrap_or_default();
         let text = String::from_utf8_lossy(&text);
-        let mut lines = text.lines().filter_map(parse).filter(|line| line.life == life);
-        lines.any(|line| line.text.contains(words))
+        text.lines()
+            .filter_map(parse)
+            .filter(|line| line.life == life)
+            .map(|line| line.text)
+            .collect()
     }
 
     /// Reads what a process writes until it ends.
@@ -113,5 +128,6 @@ mod tests {
         let lines = read(folder.path(), 0).expect("it is there");
         let told: Vec<_> = lines.iter().map(|line| (line.life, line.text.as_str())).collect();
         assert_eq!(told, [(1, "a b c"), (1, "READY {}"), (2, "d")]);
+        assert_eq!(log.last_words(1), "a b c\nREADY {}");
     }
 }
