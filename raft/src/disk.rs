@@ -3,7 +3,7 @@
 
 pub(crate) mod checkpoint;
 #[cfg(test)]
-mod conformance;
+pub(crate) mod conformance;
 pub(crate) mod log;
 pub(crate) mod pieces;
 #[cfg(feature = "simulation")]

@@ -42,7 +42,7 @@ fn stores(dir: &TempDir) -> (LogAdapter, StateMachine) {
     (LogAdapter::new(stores, all), state_machine)
 }
 
-fn open(dir: &TempDir) -> (Arc<Stores>, Replica, StateMachine) {
+pub(crate) fn open(dir: &TempDir) -> (Arc<Stores>, Replica, StateMachine) {
     let (stores, _) = Stores::open(dir.path(), 1).unwrap();
     let records = OverlayRecords::on(stores.records.valid(), Arc::default());
     let replica = Replica::on(records);
@@ -60,7 +60,7 @@ fn open(dir: &TempDir) -> (Arc<Stores>, Replica, StateMachine) {
     (stores, replica, state_machine)
 }
 
-fn at(index: u64) -> LogId {
+pub(crate) fn at(index: u64) -> LogId {
     LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index }
 }
 

@@ -2,25 +2,32 @@
 //!
 //! A leader that begins anew has lost its connection, or is a new one: what came before it ends, so that it need not
 //! wait until that has noticed.
+//!
+//! openraft must not hear of a snapshot while it installs another one. It would forget at once the entries that the second
+//! one covers, and panic when it is their turn to be applied between the two. So the [`Place`] is held to the end of an
+//! installation, also if the connection's task is ended before.
 
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
-use openraft::storage::Snapshot as OpenraftSnapshot;
+use openraft::errors::Fatal;
+use openraft::raft::SnapshotResponse;
 use tokio::io::{AsyncRead, BufStream, ReadHalf};
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::timeout;
 
 use crate::consensus::Raft;
+use crate::consensus::whole::whole;
 use crate::disk::Disk;
 use crate::disk::checkpoint::Head;
 use crate::disk::pieces::{Incoming, Part};
-use crate::disk::state_machine::position;
+use crate::disk::state_machine::{BuiltSnapshot, position};
 use crate::ground::Stream;
 use crate::transport::frame::{self, FRAME_BYTES_MAX, Kind};
 use crate::transport::message::Response;
-use crate::types::Vote;
 use crate::types::codec;
+use crate::types::{TypeConfig, Vote};
 
 /// Time between two pieces of a snapshot.
 const PIECE_PATIENCE: Duration = Duration::from_secs(10);
@@ -30,8 +37,25 @@ const PIECE_PATIENCE: Duration = Duration::from_secs(10);
 pub(crate) struct Intake {
     /// The newest to have begun.
     newest: watch::Sender<Begun>,
-    /// Held by the one that is being taken in, or installed.
-    place: Mutex<()>,
+    place: Arc<Mutex<()>>,
+}
+
+/// Held by the snapshot that is being taken in, or installed.
+struct Place(OwnedMutexGuard<()>);
+
+impl Place {
+    async fn install(
+        self,
+        raft: Raft,
+        vote: Vote,
+        snapshot: BuiltSnapshot,
+    ) -> Result<SnapshotResponse<TypeConfig>, Fatal<TypeConfig>> {
+        let installing = async move {
+            let _held = self.0;
+            raft.install_full_snapshot(vote, snapshot).await
+        };
+        whole(installing).await.unwrap_or(Err(Fatal::Stopped))
+    }
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -55,6 +79,10 @@ impl Intake {
         begun
     }
 
+    async fn place(&self) -> Place {
+        Place(self.place.clone().lock_owned().await)
+    }
+
     async fn replaced(&self, begun: Begun) {
         // The sender lives here.
         let _ = self.newest.subscribe().wait_for(|newest| *newest != begun).await;
@@ -70,7 +98,7 @@ impl Intake {
         let about = codec::decode_snapshot_meta(&meta).map_err(|why| frame::invalid(&why))?;
         let newer = || io::Error::other("a newer leader, or a newer connection, sends a snapshot");
         let begun = self.begin(vote.leader_id.term).ok_or_else(newer)?;
-        let _place = self.place.lock().await;
+        let place = self.place().await;
         let incoming = Incoming::begin(disk.clone(), meta, position(&about), head);
         let taken = tokio::select! {
             taken = take_parts(stream, &incoming) => taken,
@@ -80,10 +108,10 @@ impl Intake {
         let file = incoming.end().await;
         let snapshot = match file {
             _ if let Err(error) = taken => return Err(error),
-            Ok(file) => OpenraftSnapshot { meta: about, snapshot: file },
+            Ok(file) => BuiltSnapshot { meta: about, snapshot: file },
             Err(why) => return Ok(Response::Failed(why)),
         };
-        let installed = raft.install_full_snapshot(vote, snapshot).await;
+        let installed = place.install(raft.clone(), vote, snapshot).await;
         Ok(installed.map_or_else(|error| Response::Failed(error.to_string()), Response::Snapshot))
     }
 }
@@ -118,17 +146,4 @@ fn end(bytes: &[u8]) -> io::Result<Part> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_newer_snapshot_ends_an_older_one_unless_its_leader_is_none_any_more() {
-        let intake = Intake::default();
-        let first = intake.begin(3).unwrap();
-        assert!(intake.begin(2).is_none(), "that term is over");
-        assert!(timeout(Duration::ZERO, intake.replaced(first)).await.is_err());
-        let again = intake.begin(3).unwrap();
-        intake.replaced(first).await;
-        assert!(timeout(Duration::ZERO, intake.replaced(again)).await.is_err());
-    }
-}
+mod tests;

@@ -1,0 +1,120 @@
+//! Snapshots that come in each other's way, at a real openraft on a real disk.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc;
+use std::thread;
+
+use futures::{poll, stream};
+use openraft::entry::RaftEntry as _;
+use openraft::raft::AppendEntriesRequest;
+use openraft::storage::RaftStateMachine as _;
+use openraft::{EntryPayload, RaftSnapshotBuilder as _};
+use serverv2_machine::NodeId;
+use tempfile::TempDir;
+
+use super::*;
+use crate::consensus::network::Network;
+use crate::disk::conformance::{at, open};
+use crate::disk::log::LogAdapter;
+use crate::ground::Tcp;
+use crate::node::NodeConfig;
+use crate::state::Replica;
+use crate::transport::handshake::Identity;
+use crate::transport::peers::Peers;
+use crate::types::LogEntry;
+
+#[tokio::test]
+async fn a_newer_snapshot_ends_an_older_one_unless_its_leader_is_none_any_more() {
+    let intake = Intake::default();
+    let first = intake.begin(3).unwrap();
+    assert!(intake.begin(2).is_none(), "that term is over");
+    assert!(timeout(Duration::ZERO, intake.replaced(first)).await.is_err());
+    let again = intake.begin(3).unwrap();
+    intake.replaced(first).await;
+    assert!(timeout(Duration::ZERO, intake.replaced(again)).await.is_err());
+}
+
+fn entries(last: u64) -> impl Iterator<Item = LogEntry> {
+    (0..=last).map(|index| LogEntry::new(at(index), EntryPayload::Blank))
+}
+
+async fn snapshot(dir: &TempDir, last: u64) -> BuiltSnapshot {
+    let (_, _, mut machine) = open(dir);
+    machine.apply(stream::iter(entries(last).map(|entry| Ok((entry, None))))).await.unwrap();
+    machine.get_snapshot_builder().await.build_snapshot().await.unwrap()
+}
+
+async fn follower(dir: &TempDir) -> (Raft, Replica) {
+    let (stores, replica, machine) = open(dir);
+    let own = Identity {
+        node: 3,
+        folder: [3; 16],
+        cluster_name: String::new(),
+        secret: Vec::new(),
+        listed: Default::default(),
+        replica: replica.clone(),
+        removal: Default::default(),
+        net: Arc::new(Tcp),
+        distances: Default::default(),
+        mirror: Default::default(),
+    };
+    let network = Network::new(Peers::new(Arc::new(own), BTreeMap::new()), Arc::downgrade(&stores));
+    let config = NodeConfig::new(NodeId(3), dir.path().to_owned()).openraft().unwrap();
+    let log = LogAdapter::new(stores, replica.clone());
+    (Raft::new(3, Arc::new(config), network, log, machine).await.unwrap(), replica)
+}
+
+/// Begins a call, and waits until openraft has heard of it, if it was let through. There is one thread, so each task that can
+/// go on has its turn while openraft answers.
+async fn begin(raft: &Raft, call: impl Future + Unpin) {
+    assert!(poll!(call).is_pending());
+    for _ in 0..3 {
+        raft.with_raft_state(|_| ()).await.unwrap();
+    }
+}
+
+/// A follower has ten entries that nobody has committed. While it installs a new leader's snapshot, whose connection is gone,
+/// it is told that further entries are good, and gets a snapshot that covers them. Gives how far it has applied in the end.
+async fn overtaken(first: &Intake, second: &Intake) -> Result<Option<u64>, Fatal<TypeConfig>> {
+    let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let (older, newer) = (snapshot(&dirs[0], 3).await, snapshot(&dirs[1], 12).await);
+    let (raft, replica) = follower(&dirs[2]).await;
+    let append = |vote, prev_log_id, entries| {
+        let request = AppendEntriesRequest { vote, prev_log_id, entries, leader_commit: None };
+        Box::pin(raft.append_entries(request))
+    };
+    append(Vote::new_committed(1, 1), None, entries(9).collect()).await.unwrap();
+
+    // Whoever reads the state holds back who installs another one.
+    let ((reads, is_read), (go, may_go)) = (mpsc::channel(), mpsc::channel::<()>());
+    let read = replica.clone();
+    thread::spawn(move || {
+        let _state = read.read();
+        reads.send(()).unwrap();
+        may_go.recv()
+    });
+    is_read.recv().unwrap();
+    let vote = Vote::new_committed(2, 2);
+    begin(&raft, Box::pin(first.place().await.install(raft.clone(), vote, older))).await;
+    for good in [5, 8] {
+        begin(&raft, append(vote, Some(at(good)), Vec::new())).await;
+    }
+    let mut installing =
+        Box::pin(async { second.place().await.install(raft.clone(), vote, newer).await });
+    begin(&raft, &mut installing).await;
+    drop(go);
+    installing.await?;
+    Ok(replica.read().applied.map(|applied| applied.index))
+}
+
+#[tokio::test]
+async fn no_purge_overtakes_what_waits_to_be_applied_between_two_snapshots() {
+    let intake = Intake::default();
+    assert_eq!(overtaken(&intake, &intake).await, Ok(Some(12)));
+}
+
+/// When this fails with another version of openraft, that one is mended.
+#[tokio::test]
+async fn openraft_panics_where_two_snapshots_do_not_wait_for_each_other() {
+    assert_eq!(overtaken(&Intake::default(), &Intake::default()).await, Err(Fatal::Panicked));
+}
