@@ -1,4 +1,5 @@
-//! Certificates by which the nodes of a cluster know each other; that of the port for players is in `public.rs`.
+//! Certificates by which the nodes of a cluster know each other; that of the port for players is in `public.rs`, and those of
+//! other services are looked at in `verifier.rs`.
 //!
 //! A folder holds them under the names that Kubernetes gives them: `ca.crt` has the authorities that vouch for nodes,
 //! `tls.crt` and `tls.key` are this node's own. Whoever an authority vouches for is a node. Names in certificates don't
@@ -14,16 +15,18 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use serverv2_raft::{Armour, Stream};
-use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore, ServerConfig};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+pub(crate) mod fields;
 pub(crate) mod issue;
 mod public;
 mod reread;
+pub(crate) mod verifier;
 mod vouched;
 
 pub(crate) use public::PublicTls;
@@ -127,7 +130,7 @@ impl Ends {
         }
         let own = reread::certificates(folder, CERTIFICATE)?;
         let key = reread::key(folder, KEY)?;
-        let provider = Arc::new(default_provider());
+        let provider = cryptography();
         let verifier =
             WebPkiClientVerifier::builder_with_provider(authorities.into(), provider.clone())
                 .build()
@@ -165,6 +168,15 @@ fn configs(
         .with_client_auth_cert(own, key)?;
     caller.enable_sni = false;
     Ok((called, caller))
+}
+
+/// What all TLS of this program computes with.
+#[expect(
+    deprecated,
+    reason = "ring lacks post-quantum key exchange; aws-lc is a C build of its own"
+)]
+pub(crate) fn cryptography() -> Arc<CryptoProvider> {
+    Arc::new(ring::default_provider())
 }
 
 #[cfg(test)]

@@ -18,14 +18,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use lettre::Message;
-use lettre::message::{Mailbox, MultiPart};
+use mail_builder::MessageBuilder;
 use parking_lot::Mutex;
 use serverv2_machine::{Email, NanoId, Purpose};
 use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
-use self::relay::{Relay, Step};
+use self::relay::{Envelope, Relay, Step};
+use crate::addresses::mail::{domain_of, is_address};
 use crate::config::{MailProvider, MailSettings};
 use crate::system::random;
 
@@ -58,7 +58,7 @@ pub enum MailError {
     Address,
     /// The message can't be put together.
     #[error("the message can't be put together: {0}")]
-    Message(#[from] lettre::error::Error),
+    Message(#[from] std::io::Error),
     /// The time was up.
     #[error("no answer of the relay within {PATIENCE:?}")]
     TimedOut,
@@ -82,10 +82,10 @@ pub enum MailError {
 pub enum MailSetupError {
     /// The sender's address is none.
     #[error("EMAIL_FROM is no address: {0}")]
-    From(#[from] lettre::address::AddressError),
+    From(String),
     /// TLS can't be set up.
     #[error("set up TLS for the SMTP relay: {0}")]
-    Tls(#[from] lettre::transport::smtp::Error),
+    Tls(#[from] tokio_rustls::rustls::Error),
     /// The file of authorities can't be used.
     #[error("SMTP_CA_FILE {}: {why}", path.display())]
     Authority {
@@ -98,7 +98,8 @@ pub enum MailSetupError {
 
 /// Sends mails.
 pub struct Mailer {
-    from: Mailbox,
+    from: String,
+    from_name: String,
     way: Way,
     places: Arc<Semaphore>,
     patience: Duration,
@@ -115,14 +116,17 @@ enum Way {
 impl Mailer {
     /// Whoever the settings name; nothing is connected yet.
     pub fn new(settings: &MailSettings) -> Result<Self, MailSetupError> {
-        let from = Mailbox::new(Some(settings.from_name.clone()), settings.from.parse()?);
+        if !is_address(&settings.from) {
+            return Err(MailSetupError::From(settings.from.clone()));
+        }
         let way = match (settings.provider, &settings.smtp_host) {
             (MailProvider::Smtp, Some(host)) => Way::Smtp(Arc::new(Relay::new(settings, host)?)),
             // The settings are refused where SMTP has no host.
             (MailProvider::Console | MailProvider::Smtp, _) => Way::Console,
         };
         Ok(Self {
-            from,
+            from: settings.from.clone(),
+            from_name: settings.from_name.replace(char::is_control, " "),
             way,
             places: Arc::new(Semaphore::new(SENDING_MAX)),
             patience: PATIENCE,
@@ -152,20 +156,23 @@ impl Mailer {
                 return Ok(());
             }
         };
-        let receiver = Mailbox::new(None, to.as_str().parse().map_err(|_| MailError::Address)?);
-        let message_id = format!("<{}@{}>", random::nano_id(), self.from.email.domain());
-        let message = Message::builder()
-            .from(self.from.clone())
-            .to(receiver)
+        if !is_address(to.as_str()) {
+            return Err(MailError::Address);
+        }
+        let message = MessageBuilder::new()
+            .from((self.from_name.as_str(), self.from.as_str()))
+            .to(to.as_str())
             .subject(letter.subject)
-            .message_id(Some(message_id))
-            .multipart(MultiPart::alternative_plain_html(letter.text, letter.html))?;
+            .message_id(format!("{}@{}", random::nano_id(), domain_of(&self.from)))
+            .text_body(letter.text)
+            .html_body(letter.html)
+            .write_to_vec()?;
         self.waiting.lock().remove(to);
         let trying = Trying {
             relay: relay.clone(),
             places: self.places.clone(),
             patience: self.patience,
-            message,
+            envelope: Envelope { from: self.from.clone(), to: to.as_str().to_owned(), message },
         };
         match trying.once().await {
             Err(error) if error.may_pass() => {
@@ -198,14 +205,14 @@ struct Trying {
     relay: Arc<Relay>,
     places: Arc<Semaphore>,
     patience: Duration,
-    message: Message,
+    envelope: Envelope,
 }
 
 impl Trying {
     async fn once(&self) -> Result<(), MailError> {
         let sending = async {
             let _place = self.places.acquire().await;
-            self.relay.send(self.message.envelope(), &self.message.formatted()).await
+            self.relay.send(&self.envelope).await
         };
         timeout(self.patience, sending).await.unwrap_or(Err(MailError::TimedOut))
     }

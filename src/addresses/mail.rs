@@ -1,10 +1,22 @@
 //! Mail addresses, and names with which mail servers are greeted.
 
-use lettre::Address;
+use email_address::EmailAddress;
+use url::Host;
 
-/// Whether mail can come from here.
+/// Whether it can stand on an envelope and in a header, and is one address there.
 pub(crate) fn is_address(text: &str) -> bool {
-    text.parse::<Address>().is_ok()
+    let Some((user, domain)) = text.rsplit_once('@') else { return false };
+    let breaks_out =
+        |letter: char| letter.is_control() || matches!(letter, '<' | '>' | '\u{2028}' | '\u{2029}');
+    let in_ascii = || Host::parse(domain).map(|host| host.to_string()).unwrap_or_default();
+    !text.contains(breaks_out)
+        && EmailAddress::is_valid_local_part(user)
+        && (EmailAddress::is_valid_domain(domain) || EmailAddress::is_valid_domain(&in_ascii()))
+}
+
+/// What an address has behind its `@`.
+pub(crate) fn domain_of(address: &str) -> &str {
+    address.rsplit('@').next().unwrap_or_default()
 }
 
 /// Whether a relay can be greeted with it: a host name, or an address in brackets.
@@ -33,6 +45,17 @@ pub(crate) fn is_host_name(text: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_address_can_not_say_anything_else_to_a_relay() {
+        for good in ["ann@game.example", "a+b@例子.中国", "安@game.example", "a@[10.0.0.1]"] {
+            assert!(is_address(good), "{good}");
+        }
+        for bad in ["a@x.example\r\nDATA", "\"a> NOTIFY=\"@x.example", "a@[x>]", "a@", "@x.example"]
+        {
+            assert!(!is_address(bad), "{bad}");
+        }
+    }
 
     #[test]
     fn a_greeting_is_a_host_name_or_an_address_in_brackets() {

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring::default_provider;
 
+use super::cryptography;
 use super::reread::{Made, Reread, certificates, end_of, key, wrong};
 use super::{CERTIFICATE, CertificateError, KEY};
 
@@ -43,7 +43,7 @@ fn read(folder: &Path) -> Result<Made<TlsAcceptor>, CertificateError> {
     let own = certificates(folder, certificate)?;
     let key = key(folder, secret)?;
     let until = end_of(&own[0]);
-    let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
+    let mut config = ServerConfig::builder_with_provider(cryptography())
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(own, key))
         .map_err(|error| {

@@ -1,19 +1,16 @@
 //! How a relay is greeted: with a full host name (RFC 5321, section 2.3.5), since many send away whoever comes with an
 //! address, or with a name without a domain, as machines in containers have.
 
-use lettre::Address;
-use lettre::transport::smtp::extension::ClientId;
-
-use crate::addresses::mail::is_host_name;
+use crate::addresses::mail::{domain_of, is_host_name};
 use crate::config::MailSettings;
 
 /// Where the system says how this machine is called.
 const OWN_NAME: &str = "/proc/sys/kernel/hostname";
 
 /// `SMTP_HELO_NAME`, else this machine's name, else, if that has no domain, the one that mails come from.
-pub(super) fn name(settings: &MailSettings) -> ClientId {
+pub(super) fn name(settings: &MailSettings) -> String {
     let own = || std::fs::read_to_string(OWN_NAME).ok();
-    let domain = || settings.from.parse::<Address>().ok().map(|from| from.domain().to_owned());
+    let domain = || Some(domain_of(&settings.from).to_owned());
     chosen(settings.smtp_helo_name.clone(), own, domain)
 }
 
@@ -21,7 +18,7 @@ fn chosen(
     set: Option<String>,
     own: impl FnOnce() -> Option<String>,
     domain: impl FnOnce() -> Option<String>,
-) -> ClientId {
+) -> String {
     let fine = |name: String| {
         let name = name.trim().trim_end_matches('.').to_owned();
         (is_host_name(&name) && !name.eq_ignore_ascii_case("localhost")).then_some(name)
@@ -31,7 +28,7 @@ fn chosen(
         let full = own.clone().filter(|name| name.contains('.'));
         full.or_else(|| domain().and_then(fine)).or(own)
     });
-    name.map_or_else(ClientId::default, ClientId::Domain)
+    name.unwrap_or_else(|| "[127.0.0.1]".to_owned())
 }
 
 #[cfg(test)]
@@ -42,7 +39,7 @@ mod tests {
     fn a_name_that_is_none_or_half_of_one_gives_way_to_the_senders_domain() {
         let greeting = |set: Option<&str>, own: &str, domain: &str| {
             let owned = |text: &str| Some(text.to_owned());
-            chosen(set.map(str::to_owned), || owned(own), || owned(domain)).to_string()
+            chosen(set.map(str::to_owned), || owned(own), || owned(domain))
         };
         assert_eq!(greeting(None, "game-1.example\n", "mail.example"), "game-1.example");
         assert_eq!(greeting(None, "3f2a9c1b7d2e", "mail.example"), "mail.example");

@@ -9,21 +9,27 @@
 //! | on another machine | of one that browsers trust |
 //! | on this machine | any: nobody sits between |
 
-use std::error::Error as _;
+use std::io;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
-use lettre::address::Envelope;
-use lettre::transport::smtp::Error;
-use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
-use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
-use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
-use lettre::transport::smtp::extension::{ClientId, Extension, MailBodyParameter, MailParameter};
-use rustls_pki_types::CertificateDer;
+use mail_send::smtp::AssertReply as _;
+use mail_send::smtp::message::Parameters;
+use mail_send::{Credentials, Error, SmtpClient};
 use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, ServerName};
+use serverv2_raft::Stream;
+use smtp_proto::{AUTH_LOGIN, AUTH_PLAIN, EXT_SMTP_UTF8, EXT_START_TLS, EhloResponse};
+use tokio::io::AsyncReadExt as _;
+use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-use super::{MailError, MailSetupError, greeting};
+use super::{MailError, MailSetupError, PATIENCE, greeting};
+use crate::certificates::cryptography;
+use crate::certificates::verifier::{Check, Verifier};
 use crate::config::MailSettings;
 use crate::text;
 
@@ -34,17 +40,28 @@ const TLS_PORT: u16 = 465;
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
 /// How long a relay may take to say goodbye. Nobody waits for it.
 const GOODBYE: Duration = Duration::from_secs(2);
+/// All that a relay may say about one mail, with its certificates. Beyond it the connection has ended.
+const HEARD_BYTES_MAX: u64 = 256 * 1024;
+
+type Client = SmtpClient<Stream>;
+/// What a relay says that it can do.
+type Offers = EhloResponse<String>;
 
 /// See the module's text.
 pub(super) struct Relay {
     host: String,
     port: u16,
-    greeting: ClientId,
-    credentials: Option<Credentials>,
+    greeting: String,
+    credentials: Option<Credentials<String>>,
     security: Security,
-    tls: TlsParameters,
-    /// What `SMTP_CA_FILE` has, and how to speak with a relay whose certificate is looked at later.
-    own: Option<(Vec<CertificateDer<'static>>, TlsParameters)>,
+    tls: TlsConnector,
+}
+
+/// A mail in its envelope. Both addresses have passed `is_address`.
+pub(super) struct Envelope {
+    pub(super) from: String,
+    pub(super) to: String,
+    pub(super) message: Vec<u8>,
 }
 
 /// When TLS is spoken.
@@ -85,145 +102,135 @@ impl Relay {
             false if has_own || (credentials.is_some() && !is_here) => Security::Required,
             false => Security::Offered,
         };
-        let any = || {
-            let tls = TlsParameters::builder(host.to_owned());
-            tls.dangerous_accept_invalid_certs(true)
-                .dangerous_accept_invalid_hostnames(true)
-                .build()
-        };
-        let (tls, own) = match &settings.smtp_ca_file {
-            Some(file) => {
-                let (authorities, own) = certificates(Path::new(file))?;
-                let tls = TlsParameters::builder(host.to_owned());
-                (tls.add_root_certificate(authorities).build()?, Some((own, any()?)))
-            }
-            None if is_here => (any()?, None),
-            None => (TlsParameters::new(host.to_owned())?, None),
-        };
+        let own = settings.smtp_ca_file.as_ref().map(|file| certificates(Path::new(file)));
+        let check = if is_here && !has_own { Check::Nothing } else { Check::NameUnlessOwn };
+        let tls = connector(own.transpose()?.unwrap_or_default(), check)?;
         let (host, port) = (host.to_owned(), settings.smtp_port);
         let greeting = greeting::name(settings);
-        Ok(Self { host, port, greeting, credentials, security, tls, own })
+        Ok(Self { host, port, greeting, credentials, security, tls })
     }
 
     /// Hands over one mail.
-    pub(super) async fn send(&self, envelope: &Envelope, message: &[u8]) -> Result<(), MailError> {
-        let mut connection =
-            self.connect().await.map_err(|error| MailError::of(Step::Greeting, &error))?;
-        match self.talk(&mut connection, envelope, message).await {
-            Ok(()) => {
-                tokio::spawn(async move { timeout(GOODBYE, connection.quit()).await });
-                Ok(())
-            }
-            Err((step, error)) => {
-                tokio::spawn(async move { timeout(GOODBYE, connection.abort()).await });
-                Err(MailError::of(step, &error))
-            }
-        }
+    pub(super) async fn send(&self, envelope: &Envelope) -> Result<(), MailError> {
+        let (mut client, offers) = self.open().await.map_err(failed(Step::Greeting))?;
+        let sent = self.talk(&mut client, offers, envelope).await;
+        tokio::spawn(timeout(GOODBYE, client.quit()));
+        sent
     }
 
     async fn talk(
         &self,
-        connection: &mut AsyncSmtpConnection,
-        envelope: &Envelope,
-        message: &[u8],
-    ) -> Result<(), (Step, Error)> {
+        client: &mut Client,
+        mut offers: Offers,
+        Envelope { from, to, message }: &Envelope,
+    ) -> Result<(), MailError> {
         if let Some(credentials) = &self.credentials {
-            let login = connection.auth(DEFAULT_MECHANISMS, credentials);
-            login.await.map_err(|error| (Step::Login, error))?;
+            // The library would begin others, too, that it is built without.
+            offers.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
+            client.authenticate(credentials, &offers).await.map_err(failed(Step::Login))?;
         }
         // Headers and text are written in ASCII whatever they say; only the addresses may be otherwise.
-        let mut parameters = Vec::new();
-        let mut addresses = envelope.from().into_iter().chain(envelope.to());
-        if addresses.any(|address| !AsRef::<str>::as_ref(address).is_ascii())
-            && connection.server_info().supports_feature(Extension::SmtpUtfEight)
-        {
-            parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
-            parameters.push(MailParameter::SmtpUtfEight);
+        let mut parameters = Parameters::new();
+        if !(from.is_ascii() && to.is_ascii()) && offers.has_capability(EXT_SMTP_UTF8) {
+            parameters.add(("BODY", "8BITMIME")).add("SMTPUTF8");
         }
-        let sender = Mail::new(envelope.from().cloned(), parameters);
-        connection.command(sender).await.map_err(|error| (Step::Sender, error))?;
-        for to in envelope.to() {
-            let receiver = Rcpt::new(to.clone(), Vec::new());
-            connection.command(receiver).await.map_err(|error| (Step::Receiver, error))?;
-        }
-        connection.command(Data).await.map_err(|error| (Step::Message, error))?;
-        connection.message(message).await.map_err(|error| (Step::Message, error))?;
-        Ok(())
+        client.mail_from(from, &parameters).await.map_err(failed(Step::Sender))?;
+        client.rcpt_to(to, &Parameters::new()).await.map_err(failed(Step::Receiver))?;
+        client.data(message).await.map(drop).map_err(failed(Step::Message))
     }
 
-    async fn connect(&self) -> Result<AsyncSmtpConnection, Error> {
-        let refused = match self.open(&self.tls).await {
-            Err(error) if told(&error).contains("certificate") => error,
-            opened => return opened,
-        };
-        // One that signs itself is no authority's, and may lack the relay's name. If it is in the file, it is the relay.
-        let Some((own, any)) = &self.own else { return Err(refused) };
-        let mut connection = self.open(any).await?;
-        let shown = connection.peer_certificate()?;
-        if own.iter().any(|certificate| **certificate == *shown) {
-            return Ok(connection);
+    async fn open(&self) -> Result<(Client, Offers), Error> {
+        let (from, to) = self.connect().await?.into_split();
+        let stream = Box::new(tokio::io::join(from.take(HEARD_BYTES_MAX), to));
+        let mut client = Client { stream, timeout: PATIENCE };
+        if self.security == Security::Always {
+            client = self.encrypt(client).await?;
         }
-        connection.abort().await;
-        Err(refused)
+        client.read().await?.assert_positive_completion()?;
+        let offers = client.ehlo(&self.greeting).await?;
+        match (self.security, offers.has_capability(EXT_START_TLS)) {
+            (Security::Always, _) | (Security::Offered, false) => Ok((client, offers)),
+            (Security::Required, false) => Err(Error::MissingStartTls),
+            (Security::Required | Security::Offered, true) => {
+                // The client keeps nothing that came behind an answer, so nothing plain can pass for encrypted.
+                client.cmd("STARTTLS\r\n").await?.assert_positive_completion()?;
+                let mut client = self.encrypt(client).await?;
+                let offers = client.ehlo(&self.greeting).await?;
+                Ok((client, offers))
+            }
+        }
     }
 
-    async fn open(&self, tls: &TlsParameters) -> Result<AsyncSmtpConnection, Error> {
-        let at = (self.host.as_str(), self.port);
-        let wrapper = (self.security == Security::Always).then(|| tls.clone());
-        let patience = Some(ADDRESS_PATIENCE);
-        let opening =
-            AsyncSmtpConnection::connect_tokio1(at, patience, &self.greeting, wrapper, None);
-        let mut connection = opening.await?;
-        let starts = match self.security {
-            Security::Always => false,
-            Security::Required => true,
-            Security::Offered => connection.can_starttls(),
-        };
-        if starts {
-            connection.starttls(tls.clone(), &self.greeting).await?;
+    /// To the first of the relay's addresses that answers.
+    async fn connect(&self) -> io::Result<TcpStream> {
+        let mut last = io::Error::other("its name has no address");
+        for address in lookup_host((self.host.as_str(), self.port)).await? {
+            match timeout(ADDRESS_PATIENCE, TcpStream::connect(address)).await {
+                Ok(Ok(stream)) => return Ok(stream),
+                Ok(Err(error)) => last = error,
+                Err(late) => last = late.into(),
+            }
         }
-        Ok(connection)
+        Err(last)
+    }
+
+    async fn encrypt(&self, client: Client) -> io::Result<Client> {
+        let name = ServerName::try_from(self.host.clone()).map_err(io::Error::other)?;
+        let stream = Box::new(self.tls.connect(name, client.stream).await?);
+        Ok(Client { stream, timeout: client.timeout })
     }
 }
 
-impl MailError {
-    /// What may be said of a failure: a relay's own words may quote the address.
-    fn of(step: Step, error: &Error) -> Self {
-        if let Some(code) = error.status() {
-            return Self::Refused { step, code: code.to_string(), for_now: error.is_transient() };
+/// What may be said of a failure at this step: a relay's own words may quote the address.
+fn failed(step: Step) -> impl Fn(Error) -> MailError {
+    let unusable = |why: &str| MailError::Relay(why.to_owned());
+    move |error| match error {
+        Error::UnexpectedReply(reply) | Error::AuthenticationFailed(reply) => {
+            let for_now = (400..500).contains(&reply.code);
+            MailError::Refused { step, code: reply.code.to_string(), for_now }
         }
-        if error.is_timeout() {
-            return Self::TimedOut;
+        Error::Timeout => MailError::TimedOut,
+        Error::Io(error) if error.kind() == io::ErrorKind::TimedOut => MailError::TimedOut,
+        Error::Io(error) => MailError::Relay(with_advice(&error.to_string())),
+        Error::MissingStartTls => {
+            unusable("it offers no STARTTLS, which SMTP_PASS and SMTP_CA_FILE need")
         }
-        if error.is_response() {
-            return Self::Relay("its answer can't be read".into());
+        Error::UnsupportedAuthMechanism => {
+            unusable("it offers neither PLAIN nor LOGIN to log in SMTP_USER")
         }
-        let told = told(error);
-        let hint = if told.contains("certificate") {
-            ": SMTP_HOST must be a name in its certificate; one that no public authority has signed goes into SMTP_CA_FILE"
-        } else if told.contains("corrupt message") {
-            ": it speaks no TLS at this port from the first byte, as SMTP_SECURE=true wants"
-        } else {
-            ""
-        };
-        Self::Relay(format!("{told}{hint}"))
+        _ => unusable("it broke off, or its answer can't be read"),
     }
 }
 
-fn told(error: &Error) -> String {
-    let mut source = error.source();
-    let mut told = String::new();
-    while let Some(error) = source {
-        told = error.to_string();
-        source = error.source();
-    }
-    if told.is_empty() { "no reason given".into() } else { told }
+fn with_advice(told: &str) -> String {
+    let advice = if told.contains("certificate") {
+        ": SMTP_HOST must be a name in its certificate; one that no public authority has signed goes into SMTP_CA_FILE"
+    } else if told.contains("corrupt message") {
+        ": it speaks no TLS at this port from the first byte, as SMTP_SECURE=true wants"
+    } else {
+        ""
+    };
+    format!("{told}{advice}")
 }
 
-/// The certificates of a file, for the library and one by one.
-fn certificates(
-    path: &Path,
-) -> Result<(Certificate, Vec<CertificateDer<'static>>), MailSetupError> {
+/// Trusts what browsers trust, and these.
+fn connector(
+    own: Vec<CertificateDer<'static>>,
+    check: Check,
+) -> Result<TlsConnector, MailSetupError> {
+    let provider = cryptography();
+    let mut roots = RootCertStore { roots: webpki_roots::TLS_SERVER_ROOTS.to_vec() };
+    roots.add_parsable_certificates(own.iter().cloned());
+    let config = ClientConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Verifier::new(provider, roots, own, check)))
+        .with_no_client_auth();
+    Ok(Arc::new(config).into())
+}
+
+/// The certificates of a file.
+fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, MailSetupError> {
     let refused = |why: String| MailSetupError::Authority { path: path.to_owned(), why };
     let pem = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
     let pem = text::file::pem(&pem);
@@ -232,7 +239,7 @@ fn certificates(
     if all.is_empty() {
         return Err(refused("it has no certificate in PEM format".into()));
     }
-    Ok((Certificate::from_pem(&pem)?, all))
+    Ok(all)
 }
 
 fn is_this_machine(host: &str) -> bool {

@@ -19,6 +19,8 @@ enum Manner {
     Close,
     /// Speaks, but no SMTP.
     Babble,
+    /// Says this again and again, and never comes to an end.
+    Endless(&'static str),
     /// Refuses this command with this line.
     Refuse(&'static str, &'static str),
     /// Refuses each receiver the first so many times, for now.
@@ -39,6 +41,9 @@ async fn relay(manner: Manner) -> (SocketAddr, JoinHandle<()>) {
                 match manner {
                     Manner::Hang => while lines.next_line().await.unwrap_or(None).is_some() {},
                     Manner::Babble => drop(write.write_all(b"hello\r\nwho are you?\r\n").await),
+                    Manner::Endless(words) => {
+                        while write.write_all(words.repeat(1_000).as_bytes()).await.is_ok() {}
+                    }
                     Manner::Close => drop(write.write_all(b"220 relay.test\r\n").await),
                     Manner::Refuse(..) | Manner::Later(_) | Manner::Take => {
                         let _ = write.write_all(b"220 relay.test\r\n").await;
@@ -50,8 +55,10 @@ async fn relay(manner: Manner) -> (SocketAddr, JoinHandle<()>) {
                                 {
                                     "451 4.7.1 greylisted"
                                 }
-                                _ if line.starts_with("EHLO") => "250-relay.test\r\n250 AUTH PLAIN",
-                                _ if line.starts_with("AUTH") => "235 welcome",
+                                _ if line.starts_with("EHLO") => {
+                                    "250-relay.test\r\n250 AUTH CRAM-MD5 PLAIN"
+                                }
+                                _ if line.starts_with("AUTH PLAIN") => "235 welcome",
                                 _ if line.starts_with("DATA") => "354 go on",
                                 // Lines of the mail itself are not answered.
                                 _ if line == "." || line.starts_with("MAIL") => "250 fine",
@@ -97,6 +104,9 @@ async fn each_way_to_fail_has_a_name_and_none_names_the_receiver() {
         ),
         (Manner::Close, "can't be used"),
         (Manner::Babble, "its answer can't be read"),
+        (Manner::Endless("220 "), "its answer can't be read"),
+        (Manner::Endless("220-\r\n"), "its answer can't be read"),
+        (Manner::Refuse("DATA", "250 out of turn"), "refused with 250 when asked to take the mail"),
     ] {
         let (address, task) = relay(manner).await;
         let error = send(&mailer(address.port()), "ann@x.example").await.unwrap_err();

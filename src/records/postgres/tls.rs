@@ -10,18 +10,15 @@ use futures::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::crypto::ring::default_provider;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
 
 use crate::addresses::postgres::{Authorities, Mode, Wish};
+use crate::certificates::cryptography;
+use crate::certificates::fields;
+use crate::certificates::verifier::{Check, Verifier};
 use crate::text;
-
-mod certificate;
-mod verifier;
-
-use verifier::{Check, Verifier};
 
 /// Why there is no TLS with a server that speaks it, or would.
 #[derive(Debug, thiserror::Error)]
@@ -77,7 +74,7 @@ impl Wish {
             _ if self.mode.must_verify() || file.is_some() => Check::Authority,
             _ => Check::Nothing,
         };
-        let provider = Arc::new(default_provider());
+        let provider = cryptography();
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|error| TlsProblem::new(error.to_string()))?
@@ -187,7 +184,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> TlsStream for Encrypted<S> {
     fn channel_binding(&self) -> ChannelBinding {
         let (_, session) = self.0.get_ref();
         let certificate = session.peer_certificates().and_then(<[_]>::first);
-        match certificate.and_then(|certificate| certificate::end_point(certificate)) {
+        match certificate.and_then(|certificate| fields::end_point(certificate)) {
             Some(end_point) => ChannelBinding::tls_server_end_point(end_point),
             None => ChannelBinding::none(),
         }

@@ -1,4 +1,4 @@
-//! Who a server is, as far as somebody wants to know.
+//! Who a database or a mail relay is, as far as somebody wants to know.
 
 use std::sync::Arc;
 
@@ -16,21 +16,23 @@ use tokio_rustls::rustls::{
     CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
 };
 
-use super::certificate;
+use super::fields;
 
 /// What is looked at.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Check {
+pub(crate) enum Check {
     Nothing,
     /// Who vouches for it.
     Authority,
     /// That, and whether it is the host that was asked for.
     Name,
+    /// The same, but of a certificate that is trusted as it is nothing more is asked.
+    NameUnlessOwn,
 }
 
 /// See the module's text.
 #[derive(Debug)]
-pub(super) struct Verifier {
+pub(crate) struct Verifier {
     provider: Arc<CryptoProvider>,
     authorities: Option<Arc<WebPkiServerVerifier>>,
     /// Certificates that are trusted as they are: a server may have one that it has signed itself.
@@ -39,7 +41,7 @@ pub(super) struct Verifier {
 }
 
 impl Verifier {
-    pub(super) fn new(
+    pub(crate) fn new(
         provider: Arc<CryptoProvider>,
         roots: RootCertStore,
         own: Vec<CertificateDer<'static>>,
@@ -60,12 +62,13 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.check == Check::Nothing {
+        let is_own = self.own.iter().any(|own| own.as_ref() == server.as_ref());
+        if self.check == Check::Nothing || (is_own && self.check == Check::NameUnlessOwn) {
             return Ok(ServerCertVerified::assertion());
         }
-        let verified = if self.own.iter().any(|own| own.as_ref() == server.as_ref()) {
+        let verified = if is_own {
             let since_1970 = std::time::Duration::from_secs(now.as_secs());
-            if !certificate::is_valid_at(server, since_1970) {
+            if !fields::is_valid_at(server, since_1970) {
                 return Err(CertificateError::Expired.into());
             }
             verify_server_name(&ParsedCertificate::try_from(server)?, name)
@@ -78,7 +81,7 @@ impl ServerCertVerifier for Verifier {
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.check == Check::Authority
-                || certificate::is_called(server, &name.to_str()) => {}
+                || (self.check == Check::Name && fields::is_called(server, &name.to_str())) => {}
             other => other?,
         }
         Ok(ServerCertVerified::assertion())
