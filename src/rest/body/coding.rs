@@ -49,6 +49,7 @@ impl Coding {
         let mut reader: Box<dyn Read + '_> = match self {
             Self::Gzip => Box::new(MultiGzDecoder::new(packed)),
             Self::Deflate => Box::new(Inflater::new(packed)),
+            Self::Brotli if has_large_window(packed) => return Err(damaged(self)),
             Self::Brotli => Box::new(Brotli::new(packed, STEP_BYTES)),
         };
         let mut bytes = Vec::new();
@@ -65,6 +66,12 @@ impl Coding {
             bytes.extend_from_slice(&step[..read]);
         }
     }
+}
+
+/// Whether a stream of Brotli begins with the seven bits that RFC 7932 forbids. The library takes them for the wish of a window of
+/// up to 1 GiB, and fills that before it gives a byte.
+fn has_large_window(packed: &[u8]) -> bool {
+    packed.first().is_some_and(|first| first & 0x7f == 0x11)
 }
 
 /// A stream of *deflate*: with the wrapping that the standard wants, or bare, as some clients have always sent it.
@@ -127,6 +134,7 @@ mod tests {
     use axum::http::HeaderValue;
     use flate2::Compression;
     use flate2::write::{DeflateEncoder, GzEncoder, ZlibEncoder};
+    use proptest::prelude::*;
 
     use super::*;
 
@@ -195,6 +203,29 @@ mod tests {
             assert!(most <= 100_000, "{most}");
             let poor = coding.unpack(&packed, 5_000_000, |_| Err(ApiError::unavailable()));
             assert_eq!(poor, Err(ApiError::unavailable()));
+        }
+    }
+
+    #[test]
+    fn nobody_gets_a_gigabyte_of_window_by_asking_for_it() {
+        // A window of 30 bits, and the end.
+        let packed = [0x11, 0xde];
+        let read = Brotli::new(&packed[..], STEP_BYTES).read_to_end(&mut Vec::new());
+        assert!(read.is_ok(), "the library has nothing against it");
+        assert_eq!(unpacked(Coding::Brotli, &packed), None);
+    }
+
+    proptest! {
+        #[test]
+        fn a_damaged_packing_is_refused_or_stays_small(
+            coding in prop::sample::select(vec![Coding::Gzip, Coding::Deflate, Coding::Brotli]),
+            damage in prop::collection::vec(any::<(prop::sample::Index, u8)>(), 1..12),
+        ) {
+            let mut packed = packed(coding, TEXT);
+            for (at, byte) in damage {
+                *at.get_mut(&mut packed) = byte;
+            }
+            prop_assert!(unpacked(coding, &packed).is_none_or(|bytes| bytes.len() <= 1_000));
         }
     }
 
