@@ -63,7 +63,7 @@ fix: ## Format the code in place.
 load: ## Fill a node with 10,000 idle sockets and 500 battles; fails if anybody suffers. Set LOAD for others.
 	cargo bench --locked --bench load -- $(LOAD)
 
-fuzz: ## Random input for each reader of foreign bytes, for FOR=60 seconds each; AREAS="peers disk" for some.
+fuzz: ## Random input for each reader of foreign bytes, all side by side for FOR=60 seconds (or 10m, 1h); AREAS="peers disk" for some.
 	bash tests/setup/fuzz.sh $(if $(filter command% environment%,$(origin FOR)),$(FOR),60) $(AREAS)
 
 abuse: ## 200 battles beside 2,000 hostile sockets; fails if anybody honest suffers. Set ABUSE for others.

@@ -139,3 +139,40 @@ async fn hear<S: AsyncRead + Unpin>(
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+    use proptest::collection::vec;
+    use proptest::prelude::*;
+    use proptest::sample::Index;
+
+    use super::*;
+
+    fn frame(text: &[u8], mask: [u8; 4]) -> Vec<u8> {
+        let masked = text.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask);
+        [0x81, 0x80 | text.len() as u8].into_iter().chain(mask).chain(masked).collect()
+    }
+
+    proptest! {
+        #[test]
+        fn frames_of_a_move_are_kept_as_they_came_or_refused(
+            mask in any::<[u8; 4]>(),
+            behind in vec(any::<u8>(), 0..20),
+            damage in vec(any::<(Index, u8)>(), 0..4),
+            parted in any::<Index>(),
+        ) {
+            let mut said = [frame(PROBE, mask), frame(MOVED, mask), behind].concat();
+            for (at, byte) in &damage {
+                *at.get_mut(&mut said) = *byte;
+            }
+            let (first, second) = said.split_at(parted.index(said.len()));
+            let mut stream = tokio::io::join(first.chain(second), Vec::new());
+            let trial = Trial::begin(Arc::<Upgrades>::default().of("session")).unwrap();
+            match moved(&mut stream, &trial).now_or_never().unwrap() {
+                Ok(heard) => prop_assert!(said.starts_with(&heard)),
+                Err(_) => prop_assert!(!damage.is_empty()),
+            }
+        }
+    }
+}
