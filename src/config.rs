@@ -60,6 +60,8 @@ pub use crate::text::secret::Secret;
 use load::Origin;
 use setting::NotAllowed;
 
+use crate::events::Event;
+
 /// What the program was started as; it picks the defaults and the checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
@@ -164,6 +166,8 @@ pub struct Settings {
     pub player_events_per_second: u32,
     /// Events and requests from one address per second; 0: no limit.
     pub address_events_per_second: u32,
+    /// Events of which one player may send only so many per second.
+    pub(crate) event_limits: Vec<(Event, u32)>,
     /// Connections from one address; 0: no limit.
     pub connections_per_address: usize,
     /// Largest Socket.IO message, bytes.
@@ -277,6 +281,7 @@ impl Settings {
             socket_overruns_max: 0,
             player_events_per_second: 0,
             address_events_per_second: 0,
+            event_limits: Vec::new(),
             connections_per_address: 0,
             socket_payload_bytes_max: 0,
             database: DatabaseSettings::default(),

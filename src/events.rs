@@ -3,7 +3,7 @@
 //! A new one gets a variant here; what it carries stands in `sockets/wire.rs`.
 
 /// What a client may send (contract 3.5). Events with other names are ignored.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Event {
     /// Counts of the whole cluster.
     GetServerState,
@@ -242,11 +242,13 @@ pub(crate) enum Push {
     OpponentReconnected,
     /// Something has happened in the private room.
     PrivateRoomEvent,
+    /// The client has nearly sent too much.
+    RateLimitWarning,
 }
 
 impl Push {
     /// All of them.
-    pub(crate) const ALL: [Self; 11] = [
+    pub(crate) const ALL: [Self; 12] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -258,6 +260,7 @@ impl Push {
         Self::OpponentDisconnected,
         Self::OpponentReconnected,
         Self::PrivateRoomEvent,
+        Self::RateLimitWarning,
     ];
 
     /// Its name on the wire.
@@ -274,6 +277,7 @@ impl Push {
             Self::OpponentDisconnected => "opponentDisconnected",
             Self::OpponentReconnected => "opponentReconnected",
             Self::PrivateRoomEvent => "privateRoomEvent",
+            Self::RateLimitWarning => "rateLimitWarning",
         }
     }
 }

@@ -111,7 +111,7 @@ pub struct Gateway {
     /// What came in and who was cut.
     pub(crate) counters: Arc<Counters>,
     /// What players and addresses may ask for in all.
-    pub(crate) gates: Gates,
+    pub(crate) gates: Arc<Gates>,
     /// Taken by whoever serves.
     to_close: Mutex<Option<ToClose>>,
     /// Set once this node is being stopped.
@@ -199,7 +199,8 @@ impl Gateway {
         tokio::spawn(heartbeat::beat(Arc::downgrade(&heartbeat), cluster.clone()));
         let (cutter, to_close) = Cutter::new(counters.clone());
         let places = Arc::new(Semaphore::new(settings.sockets_max));
-        let gates = Gates::new(settings.player_rate, settings.address_rate);
+        let of_events = settings.rates_of_events.clone();
+        let gates = Arc::new(Gates::new(settings.player_rate, settings.address_rate, of_events));
         Ok(Arc::new(Self {
             cluster: cluster.clone(),
             host,

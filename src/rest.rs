@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
-use axum::middleware::from_fn_with_state;
+use axum::middleware::{from_fn, from_fn_with_state};
 use tower::ServiceExt;
 use utoipa_axum::router::{OpenApiRouter, UtoipaMethodRouterExt};
 use utoipa_axum::routes;
@@ -46,6 +46,7 @@ pub(crate) mod ratings;
 pub(crate) mod reports;
 mod rulesets;
 mod sessions;
+mod shares;
 mod spelling;
 mod starting;
 mod tokens;
@@ -70,6 +71,7 @@ pub fn router(app: Arc<App>) -> Router {
         .method_not_allowed_fallback(home::unknown)
         .layer(from_fn_with_state(app.clone(), guard::look_again))
         .layer(from_fn_with_state(app.clone(), guard::guard_address))
+        .layer(from_fn(shares::tell))
         .layer(from_fn_with_state(app.clone(), rate::limit))
         .with_state(app)
 }

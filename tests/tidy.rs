@@ -27,6 +27,7 @@ const EVENTS: &[&str] = &[
     "timerEvent",
     "timerSnapshot",
     "reconnectTest",
+    "rateLimitWarning",
 ];
 
 struct Source {

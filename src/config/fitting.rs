@@ -22,6 +22,12 @@ pub(super) fn fit(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     if !given("RAFT_HEARTBEAT_MS") {
         settings.raft_heartbeat = settings.raft_heartbeat.min(settings.raft_election_min / 2);
     }
+    if !given("PLAYER_EVENTS_PER_SECOND") {
+        // A player's burst is that of three seconds.
+        let of_three_sockets =
+            settings.socket_events_burst.max(3 * settings.socket_events_per_second);
+        settings.player_events_per_second = settings.player_events_per_second.max(of_three_sockets);
+    }
     settings.clocks_are_given = given("TURN_TIME_LIMIT") || given("TOTAL_TIME_LIMIT");
     if !given("TOTAL_TIME_LIMIT") {
         settings.total_time_limit = settings.total_time_limit.max(settings.turn_time_limit);

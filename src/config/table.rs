@@ -9,7 +9,7 @@ use super::auth::{emails, networks};
 use super::setting::Preset::{Always, ByMode, Unset};
 use super::setting::{Kind, Setting, joined, list, number, row, secret, text};
 use super::typed::parts;
-use super::value::{is_filter, is_label, origins, peers};
+use super::value::{event_limits, is_filter, is_label, origins, peers};
 use super::{Lifetime, LogFormat, PeerTlsWish, Secret};
 
 mod services;
@@ -87,11 +87,17 @@ const OWN: &[Setting] = &[
         "A socket that sends too many events this often is cut."),
     row("PLAYER_EVENTS_PER_SECOND", "player-events-per-second", HTTP, Always("60"),
         number("", 0, 100_000, |s, n| s.player_events_per_second = n as u32),
-        "Events and requests that one player may send per second in the long run, by all his sockets and by REST. 0: no limit."),
+        "Events and requests that one player may send per second in the long run, by all his sockets and by REST. 0: no limit. \
+         Unless it is set, it is at least what three sockets may send."),
     row("ADDRESS_EVENTS_PER_SECOND", "address-events-per-second", HTTP, Always("0"),
         number("", 0, 1_000_000, |s, n| s.address_events_per_second = n as u32),
         "The same for all that comes from one address (IPv6: one /64). 0: no limit. Many players can share an address, as \
          behind a proxy that TRUST_PROXY doesn't name."),
+    row("EVENT_LIMITS", "event-limits", HTTP, Unset("none"),
+        list("events of clients, each once and with a number from 1 to 10000, like createPrivateRoom=1", |s, v| {
+            event_limits(v).map(|v| s.event_limits = v)
+        }),
+        "How often one player may send each of these events per second in the long run, by all his sockets."),
 
     row("NODE_ID", "node-id", CLUSTER, Always("1"),
         number("", 1, u32::MAX as u64, |s, n| s.node_id = n),

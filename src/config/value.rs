@@ -6,6 +6,7 @@ use tracing_subscriber::EnvFilter;
 
 use super::origin;
 use super::setting::NotAllowed;
+use crate::events::Event;
 
 /// How log lines look.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,4 +62,20 @@ fn peer(text: &str) -> Option<(u64, &str)> {
     let id = id.parse().ok().filter(|id| *id > 0)?;
     let port: u16 = port.parse().ok()?;
     (!host.is_empty() && port > 0).then_some((id, address))
+}
+
+/// Events of clients, in any case, each with how many of it may come in a second.
+pub(super) fn event_limits(parts: &[&str]) -> Result<Vec<(Event, u32)>, NotAllowed> {
+    let read = |part: &str| {
+        let (name, rate) = part.split_once(['=', ':'])?;
+        let is_named = |event: &Event| event.name().eq_ignore_ascii_case(name.trim());
+        let rate = rate.trim().parse().ok().filter(|rate| (1..=10_000).contains(rate))?;
+        Some((Event::ALL.into_iter().find(is_named)?, rate))
+    };
+    let mut limits: Vec<(Event, u32)> = Vec::new();
+    for part in parts {
+        let limit = read(part).filter(|(event, _)| limits.iter().all(|(named, _)| named != event));
+        limits.push(limit.ok_or_else(|| NotAllowed::part(part))?);
+    }
+    Ok(limits)
 }

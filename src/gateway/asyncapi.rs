@@ -17,7 +17,7 @@ use crate::events::{Event, PONG, Push};
 use crate::sockets::parties::{PartyEvent, PartyInfo};
 use crate::sockets::wire::{
     BattleReconnect, HandshakeError, MatchSuccess, OpponentDisconnected, OpponentReconnected,
-    ReconnectTest, RoomClosed, ServerState, Status, TimerSnapshot,
+    RateLimitWarning, ReconnectTest, RoomClosed, ServerState, Status, TimerSnapshot,
 };
 
 /// What is said of an event.
@@ -111,6 +111,7 @@ fn told(push: Push) -> Option<Value> {
         Push::ReconnectTest => Some(of::<ReconnectTest>()),
         Push::OpponentDisconnected => Some(of::<OpponentDisconnected>()),
         Push::OpponentReconnected => Some(of::<OpponentReconnected>()),
+        Push::RateLimitWarning => Some(of::<RateLimitWarning>()),
         Push::PrivateRoomEvent => Some(of::<PartyEvent<'static>>()),
     }
 }
@@ -280,6 +281,7 @@ fn schemas() -> Value {
     collect::<ReconnectTest>(&mut found);
     collect::<OpponentDisconnected>(&mut found);
     collect::<OpponentReconnected>(&mut found);
+    collect::<RateLimitWarning>(&mut found);
     collect::<PartyInfo<'static>>(&mut found);
     collect::<PartyEvent<'static>>(&mut found);
     collect::<crate::battle::message::Event>(&mut found);

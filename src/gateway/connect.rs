@@ -20,14 +20,14 @@ use super::Gateway;
 use super::admission::{Identity, Knocks};
 use super::inbox::{Admission, Inbound, Inbox, Inlet, Raw};
 use crate::bans;
-use crate::events::{Event, PONG};
+use crate::events::{Event, PONG, Push};
 use crate::net::client;
 use crate::sockets::counters::{Counters, Cut};
 use crate::sockets::cutter::Cutter;
 use crate::sockets::gates::Who;
 use crate::sockets::sessions::Arrival;
 use crate::sockets::socket::{LocalSocket, Pulse, Responder, Visitor};
-use crate::sockets::wire::{Envelope, HandshakeAuth, HandshakeError, Refusal};
+use crate::sockets::wire::{Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, Refusal};
 
 /// How long a proposal that decides about a session is tried again before the socket is cut.
 const OPEN_PATIENCE: Duration = Duration::from_secs(15);
@@ -111,7 +111,7 @@ impl Gateway {
         let place = place.map_err(|_| HandshakeError::AuthenticationError)?;
         let address = client::address(socket.req_parts(), &self.settings.trusted_proxies);
         let from = address.map(Who::Address);
-        if from.is_some_and(|from| !self.gates.pass_as(from, HANDSHAKE_TOKENS)) {
+        if from.is_some_and(|from| !self.gates.pass(from, HANDSHAKE_TOKENS).is_served()) {
             return Err(HandshakeError::AuthenticationError);
         }
         if bans::find(&self.cluster, None, address).is_some() {
@@ -126,9 +126,8 @@ impl Gateway {
             None => invented_session_id(),
         };
         let pulse = Arc::new(Pulse::new());
-        let of_address = address.and_then(|address| self.gates.of(Who::Address(address)));
-        let shared = self.gates.of(Who::Player(account.id)).into_iter().chain(of_address).collect();
-        let (inlet, inbox) = Inlet::new(pulse.clone(), self.settings.event_rate, shared);
+        let (rate, gates) = (self.settings.event_rate, self.gates.clone());
+        let (inlet, inbox) = Inlet::new(pulse.clone(), rate, gates, account.id, address);
         let session = SessionKey { player: account.id, session };
         let address =
             address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());
@@ -315,7 +314,7 @@ fn subscribe(socket: &SocketRef, inlet: &Arc<Inlet>, cutter: &Cutter, counters: 
             if name == PONG {
                 inlet.pong();
             }
-            if !inlet.ignore(&raw) {
+            if !inlet.ignore(&raw, |warning| warn(&io, warning)) {
                 end_flood(inlet, cutter, &io);
             }
         }
@@ -329,7 +328,7 @@ fn subscribe(socket: &SocketRef, inlet: &Arc<Inlet>, cutter: &Cutter, counters: 
 }
 
 fn receive(inlet: &Inlet, cutter: &Cutter, counters: &Counters, io: &SocketRef, inbound: Inbound) {
-    match inlet.admit(inbound) {
+    match inlet.admit(inbound, |warning| warn(io, warning)) {
         Admission::Queued => {}
         Admission::Refused(Inbound { event, ack, .. }) => {
             counters.refused();
@@ -339,6 +338,11 @@ fn receive(inlet: &Inlet, cutter: &Cutter, counters: &Counters, io: &SocketRef, 
         }
         Admission::Flood => end_flood(inlet, cutter, io),
     }
+}
+
+fn warn(io: &SocketRef, warning: RateLimitWarning) {
+    // Who reads nothing goes without it.
+    let _ = io.emit(Push::RateLimitWarning.name(), &warning);
 }
 
 fn end_flood(inlet: &Inlet, cutter: &Cutter, io: &SocketRef) {

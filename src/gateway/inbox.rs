@@ -7,10 +7,12 @@
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use serverv2_machine::PlayerId;
 use socketioxide::adapter::Adapter;
 use socketioxide::extract::AckSender;
 use socketioxide::handler::{FromMessageParts, Value};
@@ -20,8 +22,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::ANSWER_PATIENCE;
 use crate::events::Event;
-use crate::sockets::gates::{EventRate, Gate, Pass, Shared};
+use crate::sockets::gates::{EventRate, Gate, Gates, Pass, Shared, Who};
 use crate::sockets::socket::Pulse;
+use crate::sockets::wire::RateLimitWarning;
 
 /// Events one socket may have waiting; one more cuts it.
 pub(crate) const INBOX_MAX: usize = 64;
@@ -96,6 +99,9 @@ pub(crate) struct Inlet {
     gate: Mutex<Gate>,
     /// Of its player and its address, as far as they have limits.
     shared: Vec<Shared>,
+    /// For events that have a limit of their own.
+    gates: Arc<Gates>,
+    player: PlayerId,
     /// Set when the connection is gone.
     pub(crate) closed: CancellationToken,
 }
@@ -170,11 +176,19 @@ pub(crate) enum Admission {
 
 impl Inlet {
     /// An inlet and its inbox.
-    pub(crate) fn new(pulse: Arc<Pulse>, rate: EventRate, shared: Vec<Shared>) -> (Self, Inbox) {
+    pub(crate) fn new(
+        pulse: Arc<Pulse>,
+        rate: EventRate,
+        gates: Arc<Gates>,
+        player: PlayerId,
+        address: Option<IpAddr>,
+    ) -> (Self, Inbox) {
         let queue = Arc::<Queue>::default();
-        let gate = Mutex::new(Gate::new(rate, Instant::now()));
-        let inbox = Inbox(queue.clone());
-        (Self { queue, pulse, gate, shared, closed: CancellationToken::new() }, inbox)
+        let gate = Mutex::new(Gate::new(Who::Socket(player), rate, Instant::now()));
+        let sharers = [Who::Player(player)].into_iter().chain(address.map(Who::Address));
+        let shared = sharers.filter_map(|who| gates.of(who)).collect();
+        let (inbox, closed) = (Inbox(queue.clone()), CancellationToken::new());
+        (Self { queue, pulse, gate, shared, gates, player, closed }, inbox)
     }
 
     /// The client answered a heartbeat.
@@ -183,22 +197,30 @@ impl Inlet {
     }
 
     /// What is refused at one gate costs nothing at the next.
-    fn pass(&self, tokens: f64) -> Pass {
+    fn pass(&self, event: Option<Event>, tokens: f64, warn: impl Fn(RateLimitWarning)) -> Pass {
         let now = Instant::now();
-        let gates = [&self.gate].into_iter().chain(self.shared.iter().map(|gate| &**gate));
-        let mut passes = gates.map(|gate| gate.lock().pass(now, tokens));
-        passes.find(|pass| *pass != Pass::Free).unwrap_or(Pass::Free)
+        let of_event = event.and_then(|event| self.gates.of(Who::Event(self.player, event)));
+        let shared = of_event.iter().chain(&self.shared).map(|gate| &**gate);
+        for gate in [&self.gate].into_iter().chain(shared) {
+            let pass = gate.lock().pass(now, tokens);
+            match pass {
+                Pass::Free => {}
+                Pass::Warned(warning) => warn(warning),
+                Pass::Held | Pass::Flood => return pass,
+            }
+        }
+        Pass::Free
     }
 
     /// Something came that nobody serves; false if it was too much for too long.
-    pub(crate) fn ignore(&self, raw: &Raw) -> bool {
-        self.pass(raw.tokens() / f64::from(UNSERVED_PER_TOKEN)) != Pass::Flood
+    pub(crate) fn ignore(&self, raw: &Raw, warn: impl Fn(RateLimitWarning)) -> bool {
+        self.pass(None, raw.tokens() / f64::from(UNSERVED_PER_TOKEN), warn) != Pass::Flood
     }
 
     /// An event came.
-    pub(crate) fn admit(&self, inbound: Inbound) -> Admission {
-        match self.pass(inbound.raw.tokens()) {
-            Pass::Free => {
+    pub(crate) fn admit(&self, inbound: Inbound, warn: impl Fn(RateLimitWarning)) -> Admission {
+        match self.pass(Some(inbound.event), inbound.raw.tokens(), warn) {
+            Pass::Free | Pass::Warned(_) => {
                 let mut waiting = self.queue.waiting.lock();
                 if waiting.over {
                     return Admission::Refused(inbound);

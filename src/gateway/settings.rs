@@ -8,6 +8,7 @@ use serverv2_machine::Clocks;
 use super::EventRate;
 use crate::auth::{CodeKey, TokenKeys};
 use crate::config::Network;
+use crate::events::Event;
 use crate::records::Records;
 use crate::redis::blacklist::Blacklist;
 
@@ -28,6 +29,8 @@ pub struct GatewaySettings {
     pub player_rate: EventRate,
     /// The same of an address.
     pub address_rate: EventRate,
+    /// What a player may send of single events.
+    pub(crate) rates_of_events: Vec<(Event, EventRate)>,
     /// Largest message or polling body, bytes.
     pub payload_bytes_max: usize,
     /// Whether a guest, too, proves by token to be himself.

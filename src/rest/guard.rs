@@ -16,9 +16,9 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serverv2_machine::{Player, PlayerId};
 
-use super::App;
 use super::body::{Fields, Given};
 use super::error::ApiError;
+use super::{App, shares};
 use crate::access::{self, Refused};
 use crate::auth::Claims;
 use crate::bans;
@@ -92,9 +92,7 @@ async fn holder(app: &App, headers: &HeaderMap, player: &Player) -> Result<(), A
 
 /// A player who is known now must not be banned, nor ask too much: by REST and by all his sockets together.
 fn may_ask(app: &App, player: PlayerId) -> Result<(), ApiError> {
-    if !app.gateway.gates.pass(Who::Player(player)) {
-        return Err(ApiError::too_many());
-    }
+    shares::count(app, Who::Player(player))?;
     bans::find(&app.cluster, Some(player), None).map_or(Ok(()), |ban| Err(ApiError::banned(&ban)))
 }
 
@@ -109,8 +107,8 @@ pub(super) async fn guard_address(
     }
     let (parts, body) = request.into_parts();
     let address = client::address(&parts, &app.settings.auth.trusted_proxies);
-    if address.is_some_and(|address| !app.gateway.gates.pass(Who::Address(address))) {
-        return ApiError::too_many().into_response();
+    if let Some(Err(too_many)) = address.map(|address| shares::count(&app, Who::Address(address))) {
+        return too_many.into_response();
     }
     match address.and_then(|address| bans::find(&app.cluster, None, Some(address))) {
         Some(ban) => ApiError::banned(&ban).into_response(),

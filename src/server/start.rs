@@ -239,6 +239,7 @@ fn ms(time: Duration) -> u64 {
 
 fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> GatewaySettings {
     let seconds = |time: Duration| u32::try_from(time.as_secs()).unwrap_or(u32::MAX);
+    let limited = settings.event_limits.iter();
     GatewaySettings {
         grace_ms: ms(settings.disconnect_grace),
         clocks: Clocks {
@@ -255,6 +256,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
         },
         player_rate: rate_of(settings, settings.player_events_per_second),
         address_rate: rate_of(settings, settings.address_events_per_second),
+        rates_of_events: limited.map(|(event, rate)| (*event, rate_of(settings, *rate))).collect(),
         payload_bytes_max: settings.socket_payload_bytes_max,
         guests_need_tokens: settings.auth.guests_need_tokens,
         trusted_proxies: settings.auth.trusted_proxies.clone(),

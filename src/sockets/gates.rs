@@ -1,25 +1,31 @@
-//! How much somebody may ask for: one socket, one player, and one address. The last two are shared by all their sockets and
-//! by REST.
+//! How much somebody may ask for: one socket, one player, one address, and a player of one event. What a player and an address may
+//! is shared by all their sockets and by REST.
 //!
-//! Who asks for more is refused, and told so; who goes on all the same is cut. Shared gates forgive after a minute: behind an
-//! address there may be many, and a player comes back.
+//! Who comes near a limit is warned; who asks for more is refused, and told so; who goes on all the same is cut. Shared gates
+//! forgive after a minute: behind an address there may be many, and a player comes back.
 
 use std::collections::HashMap;
+use std::fmt::Display;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serverv2_machine::PlayerId;
+use serverv2_raft::seldom;
 
+use super::wire::{Limited, RateLimitWarning};
+use crate::events::Event;
 use crate::net::client::place;
 
 /// Time without an overrun after which a shared gate has forgotten the earlier ones.
 const MEMORY: Duration = Duration::from_secs(60);
-/// Shared gates that are kept at once; for one more, those are forgotten that nobody uses.
+/// Shared gates that are kept at once; one more is shared with nobody.
 const GATES_MAX: usize = 200_000;
-/// The same, before anybody is looked for.
-const GATES_FEW: usize = 1_024;
+/// How often those are forgotten that nobody uses.
+const SWEEP_PERIOD: Duration = Duration::from_secs(10);
+/// Who has less than this share of a burst left is warned, and again only after he has had twice as much.
+const WARNED_BELOW: f64 = 0.2;
 
 /// How many events somebody may send.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -36,16 +42,25 @@ pub struct EventRate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pass {
     Free,
+    /// To be served, with a word that little is left.
+    Warned(RateLimitWarning),
     /// To be refused.
     Held,
     /// It was refused too often.
     Flood,
 }
 
+impl Pass {
+    pub(crate) fn is_served(self) -> bool {
+        matches!(self, Self::Free | Self::Warned(_))
+    }
+}
+
 /// A token bucket that counts how often it ran dry. Refusals within a second are one overrun.
 pub(crate) struct Gate {
     rate: EventRate,
-    forgives: bool,
+    who: Who,
+    has_warned: bool,
     tokens: f64,
     at: Instant,
     overruns: u32,
@@ -54,9 +69,9 @@ pub(crate) struct Gate {
 
 impl Gate {
     /// A full bucket.
-    pub(crate) fn new(rate: EventRate, now: Instant) -> Self {
+    pub(crate) fn new(who: Who, rate: EventRate, now: Instant) -> Self {
         let tokens = f64::from(rate.burst);
-        Self { rate, forgives: false, tokens, at: now, overruns: 0, overrun_at: None }
+        Self { rate, who, has_warned: false, tokens, at: now, overruns: 0, overrun_at: None }
     }
 
     /// An event that costs more than a burst passes when the bucket is full.
@@ -70,11 +85,11 @@ impl Gate {
         self.at = now;
         let cost = tokens.min(f64::from(self.rate.burst));
         if self.tokens >= cost {
-            self.tokens -= cost;
-            return Pass::Free;
+            return self.take(cost);
         }
         let since = self.overrun_at.map(|at| now.saturating_duration_since(at));
-        if self.forgives && since.is_some_and(|since| since >= MEMORY) {
+        let forgives = !matches!(self.who, Who::Socket(_));
+        if forgives && since.is_some_and(|since| since >= MEMORY) {
             self.overruns = 0;
         }
         if since.is_none_or(|since| since.as_secs() >= 1) {
@@ -83,18 +98,40 @@ impl Gate {
         }
         if self.overruns >= self.rate.overruns_max { Pass::Flood } else { Pass::Held }
     }
+
+    fn take(&mut self, cost: f64) -> Pass {
+        let EventRate { per_second, burst, .. } = self.rate;
+        let little = WARNED_BELOW * f64::from(burst);
+        self.has_warned &= self.tokens < 2.0 * little;
+        self.tokens -= cost;
+        if self.tokens >= little || std::mem::replace(&mut self.has_warned, true) {
+            return Pass::Free;
+        }
+        let (limit, client, event): (_, &dyn Display, _) = match &self.who {
+            Who::Socket(player) => (Limited::Socket, player, None),
+            Who::Player(player) => (Limited::Player, player, None),
+            Who::Address(address) => (Limited::Address, address, None),
+            Who::Event(player, event) => (Limited::Event, player, Some(event.name())),
+        };
+        seldom!(info, ""; %client, limit = limit.name(), event, "a client is near a limit");
+        Pass::Warned(RateLimitWarning { limit, event, per_second, burst })
+    }
 }
 
 /// A gate through which several go.
 pub(crate) type Shared = Arc<Mutex<Gate>>;
 
-/// Who goes through one together.
+/// Who goes through a gate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Who {
+    /// One socket of this player, which has a gate of its own.
+    Socket(PlayerId),
     /// All sockets and requests of a player.
     Player(PlayerId),
     /// All that come from an address; with IPv6 from its network.
     Address(IpAddr),
+    /// One event, by all sockets of a player.
+    Event(PlayerId, Event),
 }
 
 /// All shared gates of this node.
@@ -102,50 +139,58 @@ pub(crate) enum Who {
 pub(crate) struct Gates {
     player: EventRate,
     address: EventRate,
-    open: Mutex<HashMap<Who, Shared>>,
+    events: Vec<(Event, EventRate)>,
+    open: Mutex<Open>,
+}
+
+#[derive(Default)]
+struct Open {
+    gates: HashMap<Who, Shared>,
+    swept: Option<Instant>,
 }
 
 impl Gates {
-    pub(crate) fn new(player: EventRate, address: EventRate) -> Self {
-        Self { player, address, open: Mutex::default() }
+    pub(crate) fn new(
+        player: EventRate,
+        address: EventRate,
+        events: Vec<(Event, EventRate)>,
+    ) -> Self {
+        Self { player, address, events, open: Mutex::default() }
     }
 
-    /// The gate of these, if there is a limit.
+    /// The gate of these, if they share a limit.
     pub(crate) fn of(&self, who: Who) -> Option<Shared> {
         let (who, rate) = match who {
+            Who::Socket(_) => return None,
             Who::Player(_) => (who, self.player),
             Who::Address(address) => (Who::Address(place(address)), self.address),
+            Who::Event(_, event) => (who, self.events.iter().find(|(of, _)| *of == event)?.1),
         };
         if rate.per_second == 0 {
             return None;
         }
-        let mut open = self.open.lock();
-        if let Some(gate) = open.get(&who) {
+        let Open { gates, swept } = &mut *self.open.lock();
+        if let Some(gate) = gates.get(&who) {
             return Some(gate.clone());
         }
         let now = Instant::now();
-        if open.len() >= GATES_FEW && open.len() == open.capacity() || open.len() >= GATES_MAX {
-            let is_used = |gate: &Shared| {
+        if swept.is_none_or(|at| now.saturating_duration_since(at) >= SWEEP_PERIOD) {
+            *swept = Some(now);
+            gates.retain(|_, gate| {
                 Arc::strong_count(gate) > 1
                     || now.saturating_duration_since(gate.lock().at) < MEMORY
-            };
-            open.retain(|_, gate| is_used(gate));
+            });
         }
-        let gate = Arc::new(Mutex::new(Gate { forgives: true, ..Gate::new(rate, now) }));
-        if open.len() < GATES_MAX {
-            open.insert(who, gate.clone());
+        let gate = Arc::new(Mutex::new(Gate::new(who, rate, now)));
+        if gates.len() < GATES_MAX {
+            gates.insert(who, gate.clone());
         }
         Some(gate)
     }
 
-    /// Whether a single request may pass.
-    pub(crate) fn pass(&self, who: Who) -> bool {
-        self.pass_as(who, 1.0)
-    }
-
-    /// The same of one that costs as much as several.
-    pub(crate) fn pass_as(&self, who: Who, tokens: f64) -> bool {
-        self.of(who).is_none_or(|gate| gate.lock().pass(Instant::now(), tokens) == Pass::Free)
+    /// What becomes of a request that costs as much as so many events.
+    pub(crate) fn pass(&self, who: Who, tokens: f64) -> Pass {
+        self.of(who).map_or(Pass::Free, |gate| gate.lock().pass(Instant::now(), tokens))
     }
 }
 
@@ -153,59 +198,76 @@ impl Gates {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_burst_passes_then_the_rate_holds_then_a_flood_is_cut() {
+    fn player(name: &str) -> PlayerId {
+        format!("{name:_<21}").parse().unwrap()
+    }
+
+    /// A gate to which requests come at so many milliseconds, with a cost. It tells `.` for free, `!` for warned, `x` for
+    /// refused and `#` for cut.
+    fn gate(who: Who, burst: u32, overruns_max: u32) -> impl FnMut(&[u64], f64) -> String {
         let start = Instant::now();
-        let mut gate = Gate::new(EventRate { per_second: 1, burst: 2, overruns_max: 3 }, start);
-        let mut at = |ms| gate.pass(start + Duration::from_millis(ms), 1.0);
-        assert_eq!([at(0), at(0), at(0)], [Pass::Free, Pass::Free, Pass::Held]);
-        assert_eq!(at(500), Pass::Held, "the same overrun");
-        assert_eq!(at(1_000), Pass::Free, "a token came back");
-        assert_eq!(at(1_500), Pass::Held, "the second overrun");
-        assert_eq!(at(2_000), Pass::Free);
-        assert_eq!(at(2_600), Pass::Flood, "the third");
+        let mut gate = Gate::new(who, EventRate { per_second: 1, burst, overruns_max }, start);
+        move |times, tokens| {
+            let told = |ms: &u64| match gate.pass(start + Duration::from_millis(*ms), tokens) {
+                Pass::Free => '.',
+                Pass::Warned(_) => '!',
+                Pass::Held => 'x',
+                Pass::Flood => '#',
+            };
+            times.iter().map(told).collect()
+        }
+    }
+
+    fn socket() -> Who {
+        Who::Socket(player("ann"))
+    }
+
+    #[test]
+    fn a_burst_passes_with_a_warning_then_the_rate_holds_then_a_flood_is_cut() {
+        let mut at = gate(socket(), 10, 3);
+        assert_eq!(at(&[0; 11], 1.0), "........!.x");
+        assert_eq!(at(&[500, 1_000], 1.0), "x.", "the same overrun, and a token came back");
+        assert_eq!(at(&[1_500, 2_000, 2_600], 1.0), "x.#", "the second overrun, and the third");
+    }
+
+    #[test]
+    fn who_has_calmed_down_is_warned_again() {
+        let mut at = gate(socket(), 10, 3);
+        assert_eq!(at(&[0; 10], 1.0), "........!.");
+        assert_eq!(at(&[3_000; 3], 1.0), "...");
+        assert_eq!(at(&[8_000; 5], 1.0), "...!.");
     }
 
     #[test]
     fn what_nobody_serves_counts_for_little() {
-        let start = Instant::now();
-        let mut gate = Gate::new(EventRate { per_second: 1, burst: 2, overruns_max: 1 }, start);
-        let mut ignored = || gate.pass(start, 0.1);
-        let passed = std::iter::repeat_with(&mut ignored).take_while(|it| *it == Pass::Free);
-        // A tenth is none that a computer adds up exactly.
-        assert!((19..=20).contains(&passed.count()));
-        assert_eq!(ignored(), Pass::Flood);
+        assert_eq!(gate(socket(), 2, 1)(&[0; 17], 0.125), "............!...#");
     }
 
     #[test]
     fn a_large_event_counts_like_many() {
-        let start = Instant::now();
-        let mut gate = Gate::new(EventRate { per_second: 1, burst: 4, overruns_max: 9 }, start);
-        let mut at = |s, tokens| gate.pass(start + Duration::from_secs(s), tokens);
-        assert_eq!([at(0, 3.0), at(0, 2.0), at(0, 1.0)], [Pass::Free, Pass::Held, Pass::Free]);
-        assert_eq!([at(3, 100.0), at(4, 100.0), at(4, 1.0)], [Pass::Held, Pass::Free, Pass::Held]);
+        let mut at = gate(socket(), 4, 9);
+        assert_eq!([at(&[0], 3.0), at(&[0], 2.0), at(&[0], 1.0)], [".", "x", "!"]);
+        assert_eq!([at(&[3_000, 4_000], 100.0), at(&[4_000], 1.0)], ["x!", "x"]);
     }
 
     #[test]
     fn a_shared_gate_forgives_what_is_a_minute_ago() {
-        let rate = EventRate { per_second: 1, burst: 1, overruns_max: 2 };
-        let gate = Gates::new(rate, rate).of(Who::Address("192.0.2.1".parse().unwrap())).unwrap();
-        let start = Instant::now() + Duration::from_secs(1);
-        let at = |s: u64| gate.lock().pass(start + Duration::from_secs(s), 1.0);
-        assert_eq!([at(0), at(0), at(2), at(2)], [Pass::Free, Pass::Held, Pass::Free, Pass::Flood]);
-        assert_eq!([at(62), at(62)], [Pass::Free, Pass::Held], "it begins anew");
+        let mut at = gate(Who::Player(player("ann")), 1, 2);
+        assert_eq!(at(&[0, 0, 2_000, 2_000], 1.0), "!x!#");
+        assert_eq!(at(&[62_000, 62_000], 1.0), "!x", "it begins anew");
     }
 
     #[test]
     fn a_network_of_the_sixth_version_is_one_address_and_each_player_is_himself() {
         let rate = EventRate { per_second: 1, burst: 2, overruns_max: 9 };
-        let gates = Gates::new(rate, rate);
-        let from = |address: &str| gates.pass(Who::Address(address.parse().unwrap()));
+        let gates = Gates::new(rate, rate, Vec::new());
+        let from =
+            |address: &str| gates.pass(Who::Address(address.parse().unwrap()), 1.0).is_served();
         assert!(from("2001:db8::1") && from("2001:db8::2") && !from("2001:db8::3"));
         assert!(from("2001:db9::1") && from("192.0.2.1"));
-        let player = |name: &str| gates.pass(Who::Player(format!("{name:_<21}").parse().unwrap()));
-        assert!(player("ann") && player("ann") && !player("ann") && player("bob"));
+        let asks = |name| gates.pass(Who::Player(player(name)), 1.0).is_served();
+        assert!(asks("ann") && asks("ann") && !asks("ann") && asks("bob"));
         let free = Gates::default();
-        assert!((0..99).all(|_| free.pass(Who::Address("192.0.2.1".parse().unwrap()))));
+        assert!((0..99).all(|_| free.pass(Who::Player(player("ann")), 1.0) == Pass::Free));
     }
 }

@@ -181,6 +181,44 @@ pub(crate) struct OpponentReconnected {
     pub(crate) reconnected_player_id: PlayerId,
 }
 
+/// A limit that a client has nearly reached.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct RateLimitWarning {
+    #[schema(inline)]
+    pub(crate) limit: Limited,
+    /// The event, if it has a limit of its own.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub(crate) event: Option<&'static str>,
+    /// What may come in a second, in the long run.
+    pub(crate) per_second: u32,
+    /// What may come at once.
+    pub(crate) burst: u32,
+}
+
+/// Whose limit it is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(crate) enum Limited {
+    Socket,
+    Player,
+    Address,
+    Event,
+}
+
+impl Limited {
+    /// As on the wire.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Socket => "socket",
+            Self::Player => "player",
+            Self::Address => "address",
+            Self::Event => "event",
+        }
+    }
+}
+
 /// Counts of the whole cluster.
 // Contract 3.5.1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]

@@ -120,6 +120,11 @@ async fn all_that_is_said_in_a_battle_is_described() {
     duel = Duel { a, b: Fighter { id, session, team, client }, room };
     duel.play(3, asked, true).await;
 
+    for _ in 0..60 {
+        idle.send(r#"42["getServerState"]"#.to_owned()).await;
+    }
+    idle.event("rateLimitWarning").await;
+
     let mut heard = BTreeSet::new();
     for client in [&duel.a.client, &duel.b.client] {
         client.event("roomClosed").await;

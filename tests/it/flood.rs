@@ -3,9 +3,8 @@
 
 use std::time::Duration;
 
-use crate::harness::light::Light;
 use crate::harness::polling::Polling;
-use crate::harness::{DEADLINE, Dial, Duel, Http, Raw, Server, connected_guest, eventually, guest};
+use crate::harness::{DEADLINE, Duel, Http, Raw, Server, connected_guest, eventually, guest};
 
 /// What a flood may cost for good, over what a quiet node needs.
 const GROWTH_KIB_MAX: u64 = 96 * 1024;
@@ -253,45 +252,4 @@ async fn many_transports_without_a_namespace_do_no_harm() {
         idle.push(Raw::open(&server, &id).await);
     }
     assert_well(&server, before).await;
-}
-
-#[tokio::test]
-async fn all_sockets_of_a_player_and_his_requests_share_one_limit() {
-    let server = Server::with("PLAYER_EVENTS_PER_SECOND", "2").start().await;
-    let (ann, bob) = (guest(&server).await, guest(&server).await);
-    let blocks = async |player: &str| {
-        Http::get(&server, &format!("/api/v1/players/{player}/blocks")).send().await.status
-    };
-    // Six at once, and then two a second: each socket alone may send sixty.
-    let mut refused = 0;
-    for _ in 0..3 {
-        let socket = Dial::player(&server, &ann).open().await;
-        for _ in 0..5 {
-            refused += u32::from(socket.ask("getServerState", &[]).await["status"] == "ERROR");
-        }
-    }
-    assert!(refused > 0, "15 events of one player are too many");
-    let asked = async || blocks(&ann).await;
-    eventually("a refusal by REST", asked, |status| *status == 429).await;
-    assert_eq!(blocks(&bob).await, 200, "others have their own");
-    tokio::time::sleep(Duration::from_secs(2)).await;
-    assert_eq!(blocks(&ann).await, 200, "it passes");
-}
-
-#[tokio::test]
-async fn an_address_has_so_many_connections_and_others_have_theirs() {
-    let server = Server::with("CONNECTIONS_PER_ADDRESS", "5").start().await;
-    let id = guest(&server).await;
-    let dial = async |last| {
-        Light::reach(server.address(), &id, std::net::Ipv4Addr::new(127, 0, 0, last)).await
-    };
-    let mut open = Vec::new();
-    for _ in 0..5 {
-        open.push(dial(9).await.expect("there is room for five"));
-    }
-    assert!(dial(9).await.is_err(), "a sixth");
-    open.push(dial(8).await.expect("others have room"));
-    drop(open.remove(0));
-    let dialled = async || dial(9).await.is_ok();
-    eventually("the place of the one who left", dialled, |is_open| *is_open).await;
 }

@@ -23,6 +23,7 @@ mod email;
 mod flood;
 mod folders;
 mod fuzz;
+mod gates;
 mod grace;
 mod handshake;
 mod heartbeat;

@@ -638,6 +638,18 @@ export type PrivateRoomSession = {
 /** What rage was given or taken for. */
 export type RageReason = "turn" | "damage" | "skill" | "skillHit"
 
+/** A limit that a client has nearly reached. */
+export type RateLimitWarning = {
+  /** What may come at once. */
+  burst: number
+  /** The event, if it has a limit of its own. */
+  event?: string
+  /** Whose limit it is. */
+  limit: "socket" | "player" | "address" | "event"
+  /** What may come in a second, in the long run. */
+  perSecond: number
+}
+
 /** The end of a reconnect. */
 export type ReconnectTest = {
   message: string
@@ -787,6 +799,8 @@ export interface ServerEvents {
   ping: () => void
   /** Something has happened in the private room. */
   privateRoomEvent: (argument: PrivateRoomNews) => void
+  /** The client has nearly sent too much. */
+  rateLimitWarning: (argument: RateLimitWarning) => void
   /** The reconnect is complete. */
   reconnectTest: (argument: ReconnectTest) => void
   /** The battle's room is closed. */

@@ -132,9 +132,13 @@ pub(super) fn of_push(push: Push) -> About {
             "The opponent is back.",
             "Follows each loss of the connection that was made good in time.",
         ),
+        Push::RateLimitWarning => (
+            "The client has nearly sent too much.",
+            "Less than a fifth of `burst` is left. What comes beyond it is refused, and who goes on is cut.",
+        ),
         Push::PrivateRoomEvent => (
             "Something has happened in the private room.",
-            "Each change ends with a `roomUpdate`, which has the whole room. `peerSignal` comes from another browser              (`sendPrivateRoomPeerSignal`).",
+            "Each change ends with a `roomUpdate`, which has the whole room. `peerSignal` comes from another browser (`sendPrivateRoomPeerSignal`).",
         ),
     }
 }

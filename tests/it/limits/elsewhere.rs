@@ -14,7 +14,7 @@ pub(super) const TRIED_BY: &[(&str, &str)] = &[
     ("Binary attachments", "binary_attachments_cut_a_websocket_off"),
     (
         "Events of one socket in a second, in the long run",
-        "a_burst_passes_then_the_rate_holds_then_a_flood_is_cut",
+        "a_burst_passes_with_a_warning_then_the_rate_holds_then_a_flood_is_cut",
     ),
     (
         "Events and requests of one player in a second, by all his sockets",
@@ -26,7 +26,10 @@ pub(super) const TRIED_BY: &[(&str, &str)] = &[
     ),
     ("Reason of a ban", "a_ban_says_why_in_so_many_words"),
     ("Bans", "another_ban_than_the_last_that_fits_is_refused"),
-    ("Seconds with too many events", "a_burst_passes_then_the_rate_holds_then_a_flood_is_cut"),
+    (
+        "Seconds with too many events",
+        "a_burst_passes_with_a_warning_then_the_rate_holds_then_a_flood_is_cut",
+    ),
     ("Bytes of an event that count as one event", "a_large_event_counts_like_many"),
     (
         "Packets that wait for one client",

@@ -1,0 +1,116 @@
+//! Who asks for too much is warned, then refused, then cut: as a socket, a player or an address, and of single events.
+
+use serde_json::json;
+
+use crate::harness::light::Light;
+use crate::harness::{Dial, Http, Raw, Server, connected_guest, eventually, guest};
+
+const ASK: &str = "getServerState";
+
+#[tokio::test]
+async fn a_socket_is_warned_then_refused_then_cut_at_each_of_its_limits() {
+    for (setting, value, warning) in [
+        ("SOCKET_EVENTS_PER_SECOND", "2", json!({"limit": "socket", "perSecond": 2, "burst": 60})),
+        ("PLAYER_EVENTS_PER_SECOND", "2", json!({"limit": "player", "perSecond": 2, "burst": 6})),
+        (
+            "ADDRESS_EVENTS_PER_SECOND",
+            "4",
+            json!({"limit": "address", "perSecond": 4, "burst": 12}),
+        ),
+        (
+            "EVENT_LIMITS",
+            "getServerState=2",
+            json!({"limit": "event", "event": ASK, "perSecond": 2, "burst": 6}),
+        ),
+    ] {
+        let server = Server::with(setting, value).start().await;
+        let (_, client) = connected_guest(&server).await;
+        let ask = async || client.ask_or_end(ASK, &[]).await;
+        let warnings = async || {
+            client.ok(ASK, &[]).await;
+            client.events("rateLimitWarning").len()
+        };
+        eventually("a warning", warnings, |count| *count == 1).await;
+        assert_eq!(client.event("rateLimitWarning").await.arg(), &warning);
+        server.tells("a client is near a limit").await;
+        let details = async || client.ask(ASK, &[]).await["details"].clone();
+        eventually("a refusal", details, |details| details == "RATE_LIMIT_EXCEEDED").await;
+        eventually("the cut", ask, Option::is_none).await;
+    }
+}
+
+#[tokio::test]
+async fn requests_are_warned_then_refused_then_cut() {
+    for (setting, limit) in
+        [("PLAYER_EVENTS_PER_SECOND", "player"), ("ADDRESS_EVENTS_PER_SECOND", "address")]
+    {
+        let server = Server::with(setting, "2").start().await;
+        let path = format!("/api/v1/players/{}/blocks", guest(&server).await);
+        let ask = || Http::get(&server, &path).send();
+        let warned = eventually("a warning", ask, |it| it.header("rate-limit-warning") == limit);
+        assert_eq!(warned.await.status, 200);
+        let refused = eventually("a refusal", ask, |it| it.status == 429).await;
+        assert_eq!(refused.header("connection"), "");
+        eventually("the cut", ask, |it| it.header("connection") == "close").await;
+    }
+}
+
+#[tokio::test]
+async fn the_limit_of_one_event_leaves_other_events_and_other_players_alone() {
+    let server = Server::with("EVENT_LIMITS", "getServerState=1").start().await;
+    let ((_, ann), (_, bob)) = (connected_guest(&server).await, connected_guest(&server).await);
+    eventually("a refusal", || ann.ask(ASK, &[]), |ack| ack["status"] == "ERROR").await;
+    ann.ok("getCurrentPrivateRoom", &[]).await;
+    bob.ok(ASK, &[]).await;
+}
+
+#[tokio::test]
+async fn who_lets_sockets_send_more_lets_their_players_send_it() {
+    let server = Server::with("SOCKET_EVENTS_BURST", "1000").start().await;
+    let mut raw = Raw::connect(&server, &guest(&server).await).await;
+    for _ in 0..700 {
+        raw.send(r#"420["getServerState"]"#).await;
+        let ack = raw.text_where("an ack", |text| text.starts_with("43")).await;
+        assert!(ack.contains("SUCCESS"), "{ack}");
+    }
+}
+
+#[tokio::test]
+async fn all_sockets_of_a_player_and_his_requests_share_one_limit() {
+    let server = Server::with("PLAYER_EVENTS_PER_SECOND", "2").start().await;
+    let (ann, bob) = (guest(&server).await, guest(&server).await);
+    let blocks = async |player: &str| {
+        Http::get(&server, &format!("/api/v1/players/{player}/blocks")).send().await.status
+    };
+    // Six at once, and then two a second: each socket alone may send sixty.
+    let mut refused = 0;
+    for _ in 0..3 {
+        let socket = Dial::player(&server, &ann).open().await;
+        for _ in 0..5 {
+            refused += u32::from(socket.ask("getServerState", &[]).await["status"] == "ERROR");
+        }
+    }
+    assert!(refused > 0, "15 events of one player are too many");
+    let asked = async || blocks(&ann).await;
+    eventually("a refusal by REST", asked, |status| *status == 429).await;
+    assert_eq!(blocks(&bob).await, 200, "others have their own");
+    eventually("the end of the refusals", asked, |status| *status == 200).await;
+}
+
+#[tokio::test]
+async fn an_address_has_so_many_connections_and_others_have_theirs() {
+    let server = Server::with("CONNECTIONS_PER_ADDRESS", "5").start().await;
+    let id = guest(&server).await;
+    let dial = async |last| {
+        Light::reach(server.address(), &id, std::net::Ipv4Addr::new(127, 0, 0, last)).await
+    };
+    let mut open = Vec::new();
+    for _ in 0..5 {
+        open.push(dial(9).await.expect("there is room for five"));
+    }
+    assert!(dial(9).await.is_err(), "a sixth");
+    open.push(dial(8).await.expect("others have room"));
+    drop(open.remove(0));
+    let dialled = async || dial(9).await.is_ok();
+    eventually("the place of the one who left", dialled, |is_open| *is_open).await;
+}
