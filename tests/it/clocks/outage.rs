@@ -11,8 +11,8 @@ use crate::harness::{Duel, Fighter, Server, eventually};
 
 /// Longer than what is checked to stand still meanwhile.
 const OUTAGE: Duration = Duration::from_secs(11);
-/// What starting, electing and asking may add to a clock that runs.
-const SLACK: f64 = 3.0;
+/// What a clock may lose beyond the time in which nodes ran, seconds.
+const SLACK: f64 = 1.0;
 
 fn total_left(timer: &Value) -> f64 {
     timer["remainingTotalTime"].as_f64().expect("seconds")
@@ -76,6 +76,9 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     running.ready().await;
     let animation = json!({"source": "skill_x", "expectedDuration": 5_000, "ownerId": duel.a.id});
     duel.a.client.ok("startAnimation", &[animation]).await;
+    let since = Instant::now();
+    // Starting and asking take what a busy machine makes of them.
+    let fair = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
     let held = timer(&duel.b).await;
     // A of the first battle is away when all stops.
     let node = &trio.nodes[0];
@@ -92,9 +95,9 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     running.a.reconnect(&trio.nodes[2]).await;
     let after = timer(&running.a).await;
     let lost = turn_left(&before) - turn_left(&after);
-    assert!((-0.1..SLACK).contains(&lost), "{lost} s: {before} {after}");
+    assert!(fair().contains(&lost), "{lost} s: {before} {after}");
     let lost = total_left(&before) - total_left(&after);
-    assert!((-0.1..SLACK).contains(&lost), "{lost} s: {before} {after}");
+    assert!(fair().contains(&lost), "{lost} s: {before} {after}");
     eventually(
         "a running clock",
         || timer(&running.a),
@@ -108,10 +111,7 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     assert_eq!(state["status"], "On", "his grace did not run out meanwhile");
     let now = timer(&duel.b).await;
     let lost = turn_left(&held) - turn_left(&now);
-    assert!(
-        (-0.1..SLACK).contains(&lost),
-        "held by the animation, then at most running: {held} {now}"
-    );
+    assert!(fair().contains(&lost), "held by the animation, then at most running: {held} {now}");
     eventually(
         "a clock that runs again",
         || timer(&duel.b),
