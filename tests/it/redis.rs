@@ -2,6 +2,7 @@
 
 mod blacklist;
 mod connection;
+mod erased;
 mod failover;
 mod mirror;
 mod outage;
