@@ -57,12 +57,17 @@ impl Raw {
         raw
     }
 
-    /// Opens the transport from an address and asks to join the namespace, if the server lets it.
+    /// Opens the transport from an address and joins the namespace, if the server lets it.
     #[allow(dead_code, reason = "the benchmarks need it")]
-    pub(crate) async fn try_connect(server: &Server, player: &str, from: Ipv4Addr) -> Option<Self> {
-        let dialled = try_dial(server.address(), from, &format!("playerId={player}&")).await;
+    pub(crate) async fn try_connect(
+        server: SocketAddr,
+        player: &str,
+        from: Ipv4Addr,
+    ) -> Option<Self> {
+        let dialled = try_dial(server, from, &format!("playerId={player}&")).await;
         let mut raw = Self(dialled.ok()?);
-        raw.send("40").await.then_some(raw)
+        raw.send("40").await;
+        raw.next_packet().await?.starts_with("40").then_some(raw)
     }
 
     /// Opens the transport and joins the namespace.
@@ -89,6 +94,17 @@ impl Raw {
             tokio::time::timeout(Duration::from_secs(10), self.0.send(message)).await,
             Ok(Ok(()))
         )
+    }
+
+    /// The next packet of Socket.IO; `None` if the connection ends before.
+    pub(crate) async fn next_packet(&mut self) -> Option<String> {
+        loop {
+            let next = tokio::time::timeout(DEADLINE, self.0.next()).await;
+            match next.expect("a packet comes in time, or the end")?.ok()? {
+                Message::Text(text) if text.starts_with('4') => return Some(text.to_string()),
+                _ => {}
+            }
+        }
     }
 
     /// Waits for a text frame.
