@@ -1,14 +1,17 @@
-//! Who may use which route of the REST API: each one is tried by everybody, and `docs/protocol/access.md` says what came of it.
+//! Who may do what: each route, event and command is tried by everybody, and `docs/protocol/access.md` says what came of it.
 //!
-//! The routes are those that the server itself lists, so a new one stands on the page or fails the test. This writes the page
-//! anew: `UPDATE_GOLDENFILES=1 cargo test --locked --workspace --test it -- access`.
+//! What there is to try is not listed here, so anything new stands on the page or fails a test. This writes the tables anew:
+//! `UPDATE_GOLDENFILES=1 cargo test --locked --workspace --test it -- access`.
+
+mod events;
+mod operators;
+mod rest;
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::path::Path;
+use std::sync::atomic::{AtomicU32, Ordering};
 
-use hyper::Method;
-use serde_json::{Value, json};
+use parking_lot::Mutex;
 
 use crate::control::{operate, said};
 use crate::email::registered;
@@ -19,114 +22,117 @@ use crate::harness::{Http, Server, guest};
 
 const ADMIN: &str = "admin@game.example";
 const PAGE: &str = "docs/protocol/access.md";
-const HEAD: &str = "\
-# Who may use which route
-
-Each route is about one player, about all, or about the server. Without a token, a guest is known by his id
-([`GUEST_AUTH`](../settings.md#guest_auth)), and a registered player by nothing: he needs his token, and nobody else's will do.
-A guest's own data are told, and deleted, only where he is connected from at that moment.
-Admins are players with an address of [`ADMIN_EMAILS`](../settings.md#admin_emails). Where no `yes` stands, the answer is 401 or
-403. `logout` and `verify` are about the token that comes with them. A test writes this page by trying.
-
-| Route | without a token, about a guest | without a token, about a registered player | another player | an admin | the player himself | the same, banned |
-|---|---|---|---|---|---|---|
-";
 
 /// Who asks, and about whom.
 struct Caller {
+    /// As the page calls him.
+    name: &'static str,
     about: String,
-    /// Whose token it is, if there is one.
-    player: Option<String>,
+    proof: Proof,
 }
 
-/// One request with a token of its own, as some routes end the tokens of who asks; tells whether he may.
-async fn may(
-    server: &Server,
-    method: &Method,
-    route: &str,
-    caller: &Caller,
-    number: usize,
-) -> bool {
-    let path = route
-        .replace("{otherId}", "AAAAAAAAAAAAAAAAAAAAA")
-        .replace("{ruleSetId}", "competitive_ruleset")
-        .replace("{eloDifference}", "100");
-    let path = path
-        .split('/')
-        .map(|part| if part.starts_with('{') { caller.about.as_str() } else { part })
-        .collect::<Vec<_>>()
-        .join("/");
-    let body = json!({
-        "playerId": caller.about, "name": "Ann", "email": "new@game.example", "code": "000000", "purpose": "bind",
-    });
-    let path = if route.ends_with("/explain") || route.ends_with("/bans") {
-        format!("{path}?playerId={}", caller.about)
-    } else {
-        path
-    };
-    let mut request = Http::new(server, method.clone(), &path);
-    if let Some(player) = &caller.player {
-        let token = jwt::access(player, &format!("{number:_<21}"));
-        request = request.header("authorization", &format!("Bearer {token}"));
-    }
-    let request = if *method == Method::GET { request } else { request.json(&body) };
-    let answer = request.send().await;
-    assert!(answer.status.as_u16() < 500, "{method} {path}: {answer:?}");
-    !matches!(answer.status.as_u16(), 401 | 403)
+enum Proof {
+    None,
+    /// An access token of this player.
+    Token(String),
+    /// What `serverv2 console` prints.
+    Pass(String),
 }
 
-#[tokio::test]
-async fn each_route_lets_in_whom_its_page_says() {
-    let relay = Relay::start().await;
-    let options = relay.used_by(Options::default()).env("JWT_SECRET", SECRET);
-    let server = options.env("CLUSTER_ENABLED", "true").env("ADMIN_EMAILS", ADMIN).start().await;
-    let (ann, _) = registered(&server, &relay, "ann@game.example").await;
-    let (bob, _) = registered(&server, &relay, "bob@game.example").await;
-    let (cat, _) = registered(&server, &relay, "cat@game.example").await;
-    let (admin, _) = registered(&server, &relay, ADMIN).await;
-    let caller = |about: &String, player: Option<&String>| Caller {
-        about: about.clone(),
-        player: player.cloned(),
-    };
-    let callers = [
-        caller(&guest(&server).await, None),
-        caller(&ann, None),
-        caller(&ann, Some(&bob)),
-        caller(&ann, Some(&admin)),
-        caller(&ann, Some(&ann)),
-        caller(&cat, Some(&cat)),
-    ];
-    said(&operate(&server, &["ban", "player", &cat]).await);
-
-    let document: Value = Http::get(&server, "/api-docs.json").send().await.json();
-    let paths = document["paths"].as_object().expect("the document has paths");
-    let (mut rows, mut number) = (BTreeMap::new(), 0);
-    // Some make a guest of a registered player, or nobody, if he wants it himself: they are the last ones to be tried.
-    let mut paths: Vec<_> = paths.iter().collect();
-    paths.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
-    for (path, operations) in paths {
-        for method in ["get", "post", "put", "delete"] {
-            if operations.get(method).is_none() {
-                continue;
-            }
-            let method = Method::from_bytes(method.to_uppercase().as_bytes()).expect("a method");
-            let mut cells = Vec::new();
-            for caller in &callers {
-                number += 1;
-                let may = may(&server, &method, path, caller, number).await;
-                cells.push(if may { " yes " } else { " " });
-            }
-            rows.insert((path, method.to_string()), cells.join("|"));
+impl Caller {
+    /// Another one each time, as some routes end the tokens of who asks.
+    fn token(&self) -> Option<String> {
+        static MADE: AtomicU32 = AtomicU32::new(0);
+        let number = MADE.fetch_add(1, Ordering::Relaxed);
+        match &self.proof {
+            Proof::None => None,
+            Proof::Token(player) => Some(jwt::access(player, &format!("{number:_<21}"))),
+            Proof::Pass(pass) => Some(pass.clone()),
         }
     }
-    let mut page = HEAD.to_owned();
-    for ((path, method), cells) in rows {
-        writeln!(page, "| {method} `{path}` |{cells}|").expect("a text takes it");
+
+    fn signs(&self, request: Http) -> Http {
+        match self.token() {
+            Some(token) => request.header("authorization", &format!("Bearer {token}")),
+            None => request,
+        }
     }
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(PAGE);
-    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
-        std::fs::write(&file, &page).expect("write the page");
+}
+
+/// A server, and everybody who may come to it.
+struct Cast {
+    server: Server,
+    callers: [Caller; 9],
+    _relay: Relay,
+}
+
+impl Cast {
+    async fn start() -> Self {
+        let relay = Relay::start().await;
+        let options = relay.used_by(Options::default()).env("JWT_SECRET", SECRET);
+        let options = options.env("CLUSTER_ENABLED", "true").env("SOCKET_EVENTS_BURST", "10000");
+        let server = options.env("ADMIN_EMAILS", ADMIN).start().await;
+        let player = async |email| registered(&server, &relay, email).await.0;
+        let (ann, cat) = (player("ann@game.example").await, player("cat@game.example").await);
+        said(&operate(&server, &["ban", "player", &cat]).await);
+        let pass = async |command: &[&str]| {
+            let told = said(&operate(&server, command).await);
+            let pass = told.lines().next().and_then(|url| url.rsplit(['#', '=']).next());
+            Proof::Pass(pass.expect("an address with a pass").to_owned())
+        };
+        let about_ann = |name, proof| Caller { name, about: ann.clone(), proof };
+        // Ann herself comes behind all who ask about her: she may delete herself.
+        let callers = [
+            about_ann("nobody", Proof::None),
+            about_ann("other guest", Proof::Token(guest(&server).await)),
+            about_ann("other player", Proof::Token(player("bob@game.example").await)),
+            about_ann("admin", Proof::Token(player(ADMIN).await)),
+            about_ann("read-only", pass(&["console", "--read-only"]).await),
+            about_ann("operator", pass(&["console"]).await),
+            Caller { name: "guest", about: guest(&server).await, proof: Proof::None },
+            about_ann("registered", Proof::Token(ann.clone())),
+            Caller { name: "banned", about: cat.clone(), proof: Proof::Token(cat) },
+        ];
+        Self { server, callers, _relay: relay }
     }
-    let written = std::fs::read_to_string(&file).unwrap_or_default();
-    assert_eq!(page, written, "{PAGE} says something else");
+}
+
+/// One table of the page, which is known there by its first word.
+struct Table {
+    columns: Vec<&'static str>,
+    rows: BTreeMap<(String, String), String>,
+}
+
+impl Table {
+    fn of(what: &'static str, who: impl IntoIterator<Item = &'static str>) -> Self {
+        Self { columns: [what].into_iter().chain(who).collect(), rows: BTreeMap::new() }
+    }
+
+    /// Fills the next cell of a row.
+    fn note(&mut self, name: &str, method: &str, may: bool) {
+        let title = || format!("| {} |", format!("{method} `{name}`").trim());
+        let row = self.rows.entry((name.to_owned(), method.to_owned())).or_insert_with(title);
+        row.push_str(if may { " yes |" } else { " |" });
+    }
+
+    fn assert_on_page(self) {
+        static WRITING: Mutex<()> = Mutex::new(());
+        let _alone = WRITING.lock();
+        let head =
+            [format!("| {} |", self.columns.join(" | ")), "|---".repeat(self.columns.len()) + "|"];
+        let tried: Vec<String> = head.into_iter().chain(self.rows.into_values()).collect();
+        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(PAGE);
+        let page = std::fs::read_to_string(&file).expect("read the page");
+        let start = format!("| {} |", self.columns[0]);
+        let written = page.split("\n\n").find(|part| part.starts_with(&start));
+        let written = written.expect("the page has this table").trim_end();
+        if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+            return std::fs::write(&file, page.replace(written, &tried.join("\n")))
+                .expect("write it");
+        }
+        for (tried, written) in tried.iter().zip(written.lines()) {
+            assert_eq!(tried, written, "{PAGE} says something else");
+        }
+        assert_eq!(tried.len(), written.lines().count(), "{PAGE} has other rows");
+    }
 }

@@ -19,6 +19,7 @@ need() {
 
 need cc build-essential
 need chromium chromium
+need curl curl
 need faketime faketime
 need haproxy haproxy
 need node nodejs

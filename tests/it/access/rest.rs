@@ -1,0 +1,54 @@
+//! Each route of the REST API, as the server itself lists them.
+
+use hyper::Method;
+use serde_json::{Value, json};
+
+use super::{Caller, Cast, Table};
+use crate::harness::{Http, Server};
+
+async fn may(server: &Server, method: &Method, route: &str, caller: &Caller) -> bool {
+    let path = route
+        .replace("{otherId}", "AAAAAAAAAAAAAAAAAAAAA")
+        .replace("{ruleSetId}", "competitive_ruleset")
+        .replace("{eloDifference}", "100");
+    let path = path
+        .split('/')
+        .map(|part| if part.starts_with('{') { caller.about.as_str() } else { part })
+        .collect::<Vec<_>>()
+        .join("/");
+    let body = json!({
+        "playerId": caller.about, "name": "Ann", "email": "new@game.example", "code": "000000", "purpose": "bind",
+    });
+    let path = if ["/explain", "/bans"].iter().any(|end| route.ends_with(end)) {
+        format!("{path}?playerId={}", caller.about)
+    } else {
+        path
+    };
+    let request = caller.signs(Http::new(server, method.clone(), &path));
+    let request = if *method == Method::GET { request } else { request.json(&body) };
+    let answer = request.send().await;
+    assert!(answer.status.as_u16() < 500, "{method} {path}: {answer:?}");
+    !matches!(answer.status.as_u16(), 401 | 403)
+}
+
+#[tokio::test]
+async fn each_route_lets_in_whom_its_page_says() {
+    let Cast { server, callers, _relay } = Cast::start().await;
+    let document: Value = Http::get(&server, "/api-docs.json").send().await.json();
+    let paths = document["paths"].as_object().expect("the document has paths");
+    let mut table = Table::of("Route", callers.iter().map(|caller| caller.name));
+    // Some make a guest of a registered player, or nobody, if he wants it himself: they are the last ones to be tried.
+    let mut paths: Vec<_> = paths.iter().collect();
+    paths.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
+    for (path, operations) in paths {
+        for method in [Method::GET, Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
+            if operations.get(method.as_str().to_lowercase()).is_none() {
+                continue;
+            }
+            for caller in &callers {
+                table.note(path, method.as_str(), may(&server, &method, path, caller).await);
+            }
+        }
+    }
+    table.assert_on_page();
+}
