@@ -47,9 +47,13 @@ impl Rule for PutBan {
         let sessions = match self.whom {
             Banned::Player(player) => expel(machine, turn, player),
             Banned::Network(network) => {
-                let from_there = |(key, session): (SessionKey, &Session)| {
-                    let address = session.address.parse();
-                    address.is_ok_and(|address| network.contains(address)).then_some(key)
+                let is_there = |socket: &Session| {
+                    socket.address.parse().is_ok_and(|address| network.contains(address))
+                };
+                // An older socket would have the session again as soon as the newer one closes.
+                let from_there = |(key, newest): (SessionKey, &Session)| {
+                    let older = machine.sessions.older.of(&key);
+                    (is_there(newest) || older.iter().any(is_there)).then_some(key)
                 };
                 let keys: Vec<_> = machine.sessions.iter().filter_map(from_there).collect();
                 let sessions = end_all(machine, turn, keys.clone(), 0);
