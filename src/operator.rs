@@ -117,7 +117,7 @@ impl Wanted {
     }
 }
 
-fn asked(query: Result<Query<Wanted>, QueryRejection>) -> Result<Wanted, Refusal> {
+fn asked<T>(query: Result<Query<T>, QueryRejection>) -> Result<T, Refusal> {
     query.map(|Query(wanted)| wanted).map_err(|why| invalid(why.body_text()))
 }
 
@@ -174,8 +174,11 @@ async fn see_player(State(desk): State<Desk>, Path(id): Path<String>) -> Answer<
     players::about(&desk.app, &id).await.map(Json)
 }
 
-async fn see_bans(State(desk): State<Desk>) -> Json<crate::bans::Bans> {
-    Json(bans::list(&desk.app).await)
+async fn see_bans(
+    State(desk): State<Desk>,
+    after: Result<Query<Whom>, QueryRejection>,
+) -> Answer<crate::bans::Bans> {
+    bans::list(&desk.app, &asked(after)?).await.map(Json)
 }
 
 async fn see_battles(

@@ -90,8 +90,7 @@ pub(super) async fn run(
     flags: &ArgMatches,
 ) -> Result<(), ControlError> {
     if verb == "list" {
-        let all: Bans =
-            target.node().await?.ask(Method::GET, "/v1/bans", &(), target.timeout).await?;
+        let all = all(target).await?;
         let text = serde_json::to_string(&all);
         say(&if is_json(flags) { text.unwrap_or_default() } else { listed(&all) });
         return Ok(());
@@ -113,6 +112,23 @@ pub(super) async fn run(
     Ok(())
 }
 
+/// Page after page.
+async fn all(target: &Target) -> Result<Bans, ControlError> {
+    let mut node = target.node().await?;
+    let mut all = Bans { bans: Vec::new(), more: true };
+    while all.more {
+        let after = all.bans.last().map_or_else(String::new, |last| {
+            let kind = if last.network.is_some() { "network" } else { "player" };
+            format!("?{kind}={}", last.whom())
+        });
+        let page: Bans =
+            node.ask(Method::GET, &format!("/v1/bans{after}"), &(), target.timeout).await?;
+        all.bans.extend(page.bans);
+        all.more = page.more;
+    }
+    Ok(all)
+}
+
 fn listed(all: &Bans) -> String {
     if all.bans.is_empty() {
         return "nobody is banned".to_owned();
@@ -126,8 +142,7 @@ fn listed(all: &Bans) -> String {
             ban.reason.clone(),
         ]
     });
-    let more = if all.more { "\nand more" } else { "" };
-    format!("{}{more}", table(["banned", "name", "until", "by", "why"], rows.collect()))
+    table(["banned", "name", "until", "by", "why"], rows.collect())
 }
 
 #[cfg(test)]

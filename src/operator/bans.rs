@@ -61,8 +61,14 @@ async fn known(app: &App, id: &str) -> Result<Option<()>, Refusal> {
 }
 
 /// Reads the bans that hold.
-pub(super) async fn list(app: &App) -> Bans {
-    bans::list(&app.cluster, &*app.records, None, ROWS_MAX).await
+/// From behind this one on, if one is named.
+pub(super) async fn list(app: &App, after: &Whom) -> Result<Bans, Refusal> {
+    let after = match after {
+        Whom { player: None, network: None } => None,
+        Whom { player: Some(id), .. } if let Ok(id) = id.parse() => Some(Banned::Player(id)),
+        named => Some(named.find(app).await?.0),
+    };
+    Ok(bans::list(&app.cluster, &*app.records, after, ROWS_MAX).await)
 }
 
 pub(super) async fn put(desk: &Desk, by: &Operator, wanted: WantedBan) -> Result<Done, Refusal> {

@@ -116,10 +116,27 @@ async fn nobody_plays_from_a_banned_network_and_its_neighbours_do() {
 }
 
 #[tokio::test]
+async fn no_socket_of_a_banned_network_hides_behind_a_newer_one_from_elsewhere() {
+    let server = Server::start().await;
+    let ann = guest(&server).await;
+    let from = async |last| {
+        let dial = Dial::player(&server, &ann).session("one-for-both");
+        let client = dial.from(Ipv4Addr::new(127, 0, 7, last)).open().await;
+        client.settle().await;
+        client
+    };
+    let (inside, _outside) = (from(9).await, from(200).await);
+    said(&operate(&server, &["ban", "network", "127.0.7.0/25"]).await);
+    inside.closed_within(DEADLINE).await;
+    from(200).await;
+}
+
+#[tokio::test]
 async fn admins_ban_by_rest_and_a_ban_with_an_end_is_over_then() {
     let relay = Relay::start().await;
     let options = relay.used_by(Options::default()).env("JWT_SECRET", SECRET);
-    let server = options.env("ADMIN_EMAILS", ADMIN).start().await;
+    let server =
+        options.env("PLAYER_EVENTS_PER_SECOND", "0").env("ADMIN_EMAILS", ADMIN).start().await;
     let (admin, _) = registered(&server, &relay, ADMIN).await;
     let ann = guest(&server).await;
     let ask = async |method: hyper::Method, query: &str, body: Option<Value>| {
@@ -150,6 +167,11 @@ async fn admins_ban_by_rest_and_a_ban_with_an_end_is_over_then() {
     ] {
         ask(post.clone(), "", Some(body)).await.assert_error(400, code, None);
     }
+    for last in 0..=255 {
+        ask(post.clone(), "", Some(json!({"network": format!("198.51.100.{last}")}))).await;
+    }
+    let listed = said(&operate(&server, &["ban", "list"]).await);
+    assert_eq!(listed.matches("198.51.100.").count(), 256, "more than one page");
     let network = json!({"network": "192.0.2.0/24"});
     assert_eq!(ask(post, "", Some(network)).await.status, 200);
     let lifted = ask(delete, "?network=192.0.2.0%2F24", None).await.json();
