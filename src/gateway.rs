@@ -9,6 +9,7 @@ pub(crate) mod arguments;
 pub(crate) mod asyncapi;
 mod battle;
 mod connect;
+mod convoy;
 pub(crate) mod dispatcher;
 pub(crate) mod front;
 #[cfg(test)]
@@ -47,6 +48,7 @@ use tracing::debug;
 pub use crate::sockets::gates::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
+use self::convoy::Convoy;
 use self::dispatcher::{Acks, Dispatcher, Failure};
 use self::front::Front;
 use self::galleries::Galleries;
@@ -106,6 +108,7 @@ pub struct Gateway {
     pub(crate) delivered: watch::Receiver<u64>,
     /// Each socket holds one until its goodbye is in the log.
     places: Arc<Semaphore>,
+    convoy: Convoy,
     cutter: Cutter,
     heartbeat: Arc<Heartbeat>,
     /// What came in and who was cut.
@@ -215,6 +218,7 @@ impl Gateway {
             delivered,
             gates,
             places,
+            convoy: Convoy::new(),
             cutter,
             heartbeat,
             counters,
