@@ -10,6 +10,7 @@ use crate::gateway::guesses::GUESSES_MAX;
 use crate::gateway::heartbeat::SILENT_MS_MAX;
 use crate::gateway::inbox::{BYTES_PER_TOKEN, INBOX_MAX, UNSERVED_PER_TOKEN};
 use crate::gateway::{CONNECT_TIMEOUT, UNSENT_PACKETS_MAX};
+use crate::sockets::gates::OVERRUN_EVENTS_MAX;
 use crate::system::open_files::CONNECTIONS_USUAL;
 
 /// What `serde_json` reads, the list of the event's arguments among them.
@@ -55,6 +56,7 @@ pub(super) fn rows() -> Vec<Limit> {
             "as of one socket: he has one",
             "`RATE_LIMIT_EXCEEDED`, 429"),
         ("Seconds with too many events", set("SOCKET_OVERRUNS_MAX"), "none", "the connection is cut"),
+        ("Refused events of one socket that count as one such second", count(OVERRUN_EVENTS_MAX), "none", "they count as another one"),
         ("Bytes of an event that count as one event", bytes(BYTES_PER_TOKEN), "2.5 KB", "it counts once more"),
         ("Events of unknown names, and `pong`, that count as one event", count(UNSERVED_PER_TOKEN),
             "a `pong` each 5 s",

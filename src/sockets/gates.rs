@@ -24,6 +24,8 @@ const MEMORY: Duration = Duration::from_secs(60);
 const GATES_MAX: usize = 200_000;
 /// How often those are forgotten that nobody uses.
 const SWEEP_PERIOD: Duration = Duration::from_secs(10);
+/// Refused events of a socket that are one overrun. Without it a flood would have two seconds at any speed.
+pub(crate) const OVERRUN_EVENTS_MAX: u32 = 64;
 /// Who has less than this share of a burst left is warned, and again only after he has had twice as much.
 const WARNED_BELOW: f64 = 0.2;
 
@@ -56,7 +58,8 @@ impl Pass {
     }
 }
 
-/// A token bucket that counts how often it ran dry. Refusals within a second are one overrun.
+/// A token bucket that counts how often it ran dry. Refusals within a second are one overrun; of one socket at most
+/// [`OVERRUN_EVENTS_MAX`].
 pub(crate) struct Gate {
     rate: EventRate,
     who: Who,
@@ -65,13 +68,24 @@ pub(crate) struct Gate {
     at: Instant,
     overruns: u32,
     overrun_at: Option<Instant>,
+    /// Since then.
+    refused: f64,
 }
 
 impl Gate {
     /// A full bucket.
     pub(crate) fn new(who: Who, rate: EventRate, now: Instant) -> Self {
         let tokens = f64::from(rate.burst);
-        Self { rate, who, has_warned: false, tokens, at: now, overruns: 0, overrun_at: None }
+        Self {
+            rate,
+            who,
+            has_warned: false,
+            tokens,
+            at: now,
+            overruns: 0,
+            overrun_at: None,
+            refused: 0.0,
+        }
     }
 
     /// An event that costs more than a burst passes when the bucket is full.
@@ -88,14 +102,16 @@ impl Gate {
             return self.take(cost);
         }
         let since = self.overrun_at.map(|at| now.saturating_duration_since(at));
-        let forgives = !matches!(self.who, Who::Socket(_));
-        if forgives && since.is_some_and(|since| since >= MEMORY) {
+        let is_shared = !matches!(self.who, Who::Socket(_));
+        if is_shared && since.is_some_and(|since| since >= MEMORY) {
             self.overruns = 0;
         }
-        if since.is_none_or(|since| since.as_secs() >= 1) {
+        let is_full = !is_shared && self.refused >= f64::from(OVERRUN_EVENTS_MAX);
+        if is_full || since.is_none_or(|since| since.as_secs() >= 1) {
             self.overruns += 1;
-            self.overrun_at = Some(now);
+            (self.overrun_at, self.refused) = (Some(now), 0.0);
         }
+        self.refused += cost;
         if self.overruns >= self.rate.overruns_max { Pass::Flood } else { Pass::Held }
     }
 
@@ -228,6 +244,11 @@ mod tests {
         assert_eq!(at(&[0; 11], 1.0), "........!.x");
         assert_eq!(at(&[500, 1_000], 1.0), "x.", "the same overrun, and a token came back");
         assert_eq!(at(&[1_500, 2_000, 2_600], 1.0), "x.#", "the second overrun, and the third");
+    }
+
+    #[test]
+    fn a_socket_that_floods_is_cut_within_its_first_second() {
+        assert_eq!(gate(socket(), 60, 3)(&[0; 200], 1.0).find('#'), Some(60 + 2 * 64));
     }
 
     #[test]

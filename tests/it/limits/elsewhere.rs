@@ -27,6 +27,10 @@ pub(super) const TRIED_BY: &[(&str, &str)] = &[
     ("Reason of a ban", "a_ban_says_why_in_so_many_words"),
     ("Bans", "another_ban_than_the_last_that_fits_is_refused"),
     (
+        "Refused events of one socket that count as one such second",
+        "a_socket_that_floods_is_cut_within_its_first_second",
+    ),
+    (
         "Seconds with too many events",
         "a_burst_passes_with_a_warning_then_the_rate_holds_then_a_flood_is_cut",
     ),

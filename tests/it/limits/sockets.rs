@@ -113,7 +113,8 @@ async fn nested(server: &Server, most: usize) {
 }
 
 async fn at_once(server: &Server, most: usize) {
-    const MORE: usize = 200;
+    // Fewer than would cut it.
+    const MORE: usize = 120;
     let polling = Polling::connect(server, &format!("playerId={}&", guest(server).await)).await;
     let asks: Vec<String> =
         (0..most + MORE).map(|id| format!(r#"42{id}["getServerState"]"#)).collect();
