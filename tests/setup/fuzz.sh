@@ -42,8 +42,17 @@ optimised=()
 for crate in serverv2 serverv2-raft serverv2-storage; do
     optimised+=(--config "profile.dev.package.$crate.opt-level=1")
 done
-cargo test --locked --workspace --exclude serverv2-sim --lib --test properties --no-run --color never "${optimised[@]}" 2>&1 |
+chosen=() targets=(--test properties)
+for area in "${areas[@]}"; do
+    (($# == 0)) || [[ " $* " == *" ${area%% *} "* ]] || continue
+    chosen+=("$area")
+    [[ $area == *' properties '* ]] || targets[2]=--lib
+done
+cargo test --locked --workspace --exclude serverv2-sim "${targets[@]}" --no-run --color never "${optimised[@]}" 2>&1 |
     tee "$said/built" >&2
+
+# Milliseconds in which a case that fails is made smaller.
+export PROPTEST_MAX_SHRINK_TIME=60000
 
 # Rounds of one area until the time is up or something is found. Each draws other cases, and more of them while rounds are short.
 fuzz() {
@@ -53,7 +62,7 @@ fuzz() {
     while ((SECONDS - began < seconds)); do
         round=$SECONDS
         if ! CARGO_MANIFEST_DIR=$PWD PROPTEST_CASES=$each "$program" --test-threads=1 "$@" >"$said/$name.log" 2>&1; then
-            tail -n 40 "$said/$name.log" | cut -c 1-2000 >&2
+            { grep -A 20 '^Test failed' "$said/$name.log" || tail -n 40 "$said/$name.log"; } | cut -c 1-2000 >&2
             found='A FAULT'
             break
         fi
@@ -69,9 +78,8 @@ fuzz() {
 
 printf '%-10s %12s %8s %12s   %s\n' area cases seconds 'of processor' found
 running=()
-for area in "${areas[@]}"; do
+for area in "${chosen[@]}"; do
     read -r -a words <<<"$area"
-    (($# == 0)) || [[ " $* " == *" ${words[0]} "* ]] || continue
     # A copy: a build meanwhile changes nothing under a run.
     [[ -e $said/${words[2]} ]] || cp "$(sed -n "s|.*Executable.*(\(.*/${words[2]}-[0-9a-f]*\))|\1|p" "$said/built")" "$said/${words[2]}"
     fuzz "${words[@]}" &
