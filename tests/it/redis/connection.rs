@@ -41,7 +41,9 @@ async fn a_redis_that_hangs_or_dies_degrades_a_node_that_goes_on() {
 
     redis.pause();
     let degraded = until(&server, "degraded").await;
-    assert_eq!(degraded["details"]["redis"], serde_json::json!({"reachable": false}));
+    // How far the mirror had come may stand there, too.
+    let told = &degraded["details"]["redis"];
+    assert!(told["reachable"] == false && told["uptime"].is_null(), "{told}");
     assert_eq!(Http::get(&server, "/ready").send().await.status, 200, "players come all the same");
     Duel::started(&server).await.play(1, -1, false).await;
     redis.unpause();
