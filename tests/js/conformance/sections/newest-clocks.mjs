@@ -111,7 +111,9 @@ export function tests() {
     let place = await b.connection.seen('question', asks)
     // An attack may miss.
     while (b.connection.events[place].arg.type === 'TURN_ACTION') {
-      await Promise.all([a.choose(), b.choose()])
+      // B first, so that his clock stands: one that runs on with nearly the whole turn is not told again.
+      await b.choose()
+      await a.choose()
       place = await b.connection.seen('next question', asks, place + 1)
     }
     const clock = await b.told('runs', runs, place)
