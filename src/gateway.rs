@@ -9,7 +9,6 @@ pub(crate) mod arguments;
 pub(crate) mod asyncapi;
 mod battle;
 mod connect;
-mod convoy;
 pub(crate) mod dispatcher;
 pub(crate) mod front;
 #[cfg(test)]
@@ -48,7 +47,6 @@ use tracing::debug;
 pub use crate::sockets::gates::EventRate;
 
 use self::arguments::{Arguments, BadArguments, arguments};
-use self::convoy::Convoy;
 use self::dispatcher::{Acks, Dispatcher, Failure};
 use self::front::Front;
 use self::galleries::Galleries;
@@ -108,7 +106,6 @@ pub struct Gateway {
     pub(crate) delivered: watch::Receiver<u64>,
     /// Each socket holds one until its goodbye is in the log.
     places: Arc<Semaphore>,
-    convoy: Convoy,
     cutter: Cutter,
     heartbeat: Arc<Heartbeat>,
     /// What came in and who was cut.
@@ -218,7 +215,6 @@ impl Gateway {
             delivered,
             gates,
             places,
-            convoy: Convoy::new(),
             cutter,
             heartbeat,
             counters,

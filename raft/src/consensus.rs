@@ -5,6 +5,7 @@
 //! cut, and `look.rs` says how things stand.
 
 pub(crate) mod batcher;
+mod convoy;
 pub(crate) mod forward;
 pub(crate) mod look;
 pub(crate) mod network;

@@ -185,7 +185,6 @@ impl Gateway {
     async fn take_leave(&self, guest: Guest) {
         let Guest { socket, account, place, .. } = guest;
         self.sessions.disconnected(&socket);
-        self.convoy.wait().await;
         // No longer than a newcomer may take to be decided.
         let _ =
             tokio::time::timeout(OPEN_PATIENCE, self.sessions.newcomer_decided(&socket.session))
@@ -207,7 +206,6 @@ impl Gateway {
             authenticated: socket.token.is_some(),
         };
         let command = self.records.session(open, account);
-        self.convoy.wait().await;
         let tries = tokio::time::timeout(OPEN_PATIENCE, async {
             loop {
                 match self.commit_seen(command.clone()).await {

@@ -1,15 +1,16 @@
 //! Group commit: many proposals, one entry.
 //!
 //! Proposals wait in a bounded queue. Up to [`UNDER_WAY_MAX`] entries are under way at a time; when one of them is
-//! applied, whatever waits becomes the next one, up to the machine's bounds of an entry. There is no lingering: a lone
-//! proposal leaves at once, and under load the entries grow by themselves. Entries leave in the order of their
-//! proposals; one that has to be sent again may come behind later ones.
+//! applied, whatever waits becomes the next one, up to the machine's bounds of an entry. A lone proposal leaves
+//! at once, unless it is one of a storm of sessions (`convoy.rs`), and under load the entries grow by themselves. Entries leave
+//! in the order of their proposals; one that has to be sent again may come behind later ones.
 //!
 //! A proposal lives on its own from the moment it is queued: a caller that goes away or gives up does
 //! not take it back, and its request stays open until its fate is known here. A fresh leader refuses
 //! with "no leader known" for a moment; an entry that was refused before it was appended is stamped
 //! anew and proposed again with the same request ids, until its proposals' deadline.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::task::Poll;
@@ -24,6 +25,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::Raft;
+use super::convoy::{self, Convoys};
 use super::forward::{Fate, Forwarder, leader, leader_changes};
 use super::stamp::stamp;
 use crate::state::Replica;
@@ -135,22 +137,20 @@ pub(crate) struct Batcher {
 
 impl Batcher {
     /// Runs until the queue's senders are gone or consensus stops.
-    pub(crate) async fn run(self, mut queue: mpsc::Receiver<Pending>) {
-        let (mut under_way, mut carried) = (FuturesUnordered::new(), None);
+    pub(crate) async fn run(self, queue: mpsc::Receiver<Pending>) {
+        let (mut under_way, mut waiting) = (FuturesUnordered::new(), Waiting::new(queue));
         loop {
             let has_room = under_way.len() < UNDER_WAY_MAX;
-            let first = tokio::select! {
+            let batch = tokio::select! {
                 biased;
                 Some(goes_on) = under_way.next() => {
                     if goes_on { continue } else { break }
                 }
-                first = next(&mut carried, &mut queue), if has_room => match first {
-                    Some(first) => first,
+                batch = waiting.next(), if has_room => match batch {
+                    Some(batch) => batch,
                     None => break,
                 },
             };
-            let batch;
-            (batch, carried) = gather(first, &mut queue);
             let mut committing = Box::pin(self.commit(batch));
             // Begun here and now, so that it is in front of the next one.
             match poll!(&mut committing) {
@@ -159,8 +159,9 @@ impl Batcher {
                 Poll::Pending => under_way.push(committing),
             }
         }
+        let Waiting { mut queue, taken, .. } = waiting;
         queue.close();
-        refuse_stopped(carried);
+        refuse_stopped(taken);
         // Each of them notices by itself that this is the end.
         while under_way.next().await.is_some() {}
         while let Some(pending) = queue.recv().await {
@@ -234,31 +235,47 @@ impl Batcher {
     }
 }
 
-/// What did not fit into the entry before, or else whatever comes; `None`: nothing will.
-async fn next(
-    carried: &mut Option<Pending>,
-    queue: &mut mpsc::Receiver<Pending>,
-) -> Option<Pending> {
-    match carried.take() {
-        Some(pending) => Some(pending),
-        None => queue.recv().await,
-    }
+/// Proposals that are in no entry yet.
+struct Waiting {
+    queue: mpsc::Receiver<Pending>,
+    /// The oldest ones, at most as many as an entry holds.
+    taken: VecDeque<Pending>,
+    convoys: Convoys,
 }
 
-/// Takes what waits, as much as one entry holds; also what was taken and did not fit.
-fn gather(first: Pending, queue: &mut mpsc::Receiver<Pending>) -> (Vec<Pending>, Option<Pending>) {
-    let mut bytes = ENTRY_HEAD_BYTES + first.bytes;
-    let alone = first.alone;
-    let mut batch = vec![first];
-    while !alone && batch.len() < ENTRY_PROPOSALS_MAX {
-        let Ok(next) = queue.try_recv() else { break };
-        bytes += next.bytes;
-        if next.alone || bytes > ENTRY_BYTES_MAX {
-            return (batch, Some(next));
-        }
-        batch.push(next);
+impl Waiting {
+    fn new(queue: mpsc::Receiver<Pending>) -> Self {
+        Self { queue, taken: VecDeque::new(), convoys: Convoys::new() }
     }
-    (batch, None)
+
+    /// Those of the next entry; `None`: nothing will come. Nothing is lost if this is dropped while it waits.
+    async fn next(&mut self) -> Option<Vec<Pending>> {
+        if self.taken.is_empty() {
+            self.taken.push_back(self.queue.recv().await?);
+        }
+        while self.taken.len() < ENTRY_PROPOSALS_MAX {
+            if let Ok(pending) = self.queue.try_recv() {
+                self.taken.push_back(pending);
+                continue;
+            }
+            if !self.taken.iter().all(|it| convoy::can_wait(&it.proposal.command)) {
+                break;
+            }
+            let Err(early) = self.convoys.leave() else { break };
+            match tokio::time::timeout(early, self.queue.recv()).await {
+                Ok(Some(pending)) => self.taken.push_back(pending),
+                Ok(None) => break,
+                Err(_) => {}
+            }
+        }
+        let mut bytes = ENTRY_HEAD_BYTES;
+        let together = self.taken.iter().take_while(|pending| {
+            bytes += pending.bytes;
+            !pending.alone && bytes <= ENTRY_BYTES_MAX
+        });
+        let count = together.count().max(1);
+        Some(self.taken.drain(..count).collect())
+    }
 }
 
 /// Consensus has stopped: what has not left never will.
@@ -285,120 +302,4 @@ fn still_wanted(batch: Vec<Pending>) -> Vec<Pending> {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::collections::HashSet;
-
-    use serverv2_machine::limits::REPORT_BYTES_MAX;
-    use serverv2_machine::{Blob, Incarnation, JoinQueue, NodeId, Rendered, StoreReport, Tick};
-
-    use super::*;
-
-    fn pending(requests: &Arc<Requests>, command: Command, deadline: Instant) -> (Pending, Ticket) {
-        Pending::new(requests.claim(requests.next()), command, None, deadline).unwrap()
-    }
-
-    fn requests() -> Arc<Requests> {
-        Arc::new(Requests::new(NodeId(1), Incarnation(1)))
-    }
-
-    fn later() -> Instant {
-        Instant::now() + Duration::from_secs(60)
-    }
-
-    fn join(team_bytes: usize) -> Command {
-        let session = serverv2_machine::SessionKey {
-            player: "AAAAAAAAAAAAAAAAAAAAA".parse().unwrap(),
-            session: "s".parse().unwrap(),
-        };
-        Command::JoinQueue(JoinQueue {
-            session,
-            socket: "k".parse().unwrap(),
-            team: "x".repeat(team_bytes).into(),
-            clocks: serverv2_machine::Clocks { turn_s: 1, total_s: 1, animation_max_ms: 1 },
-        })
-    }
-
-    #[tokio::test]
-    async fn an_entry_takes_what_waits_within_its_bounds_and_loses_nothing() {
-        let requests = requests();
-        let (sender, mut queue) = mpsc::channel(4096);
-        let mut tickets = Vec::new();
-        for number in 0..3000 {
-            let command = if number % 50 == 0 { join(16_000) } else { Tick.into() };
-            let (pending, ticket) = pending(&requests, command, later());
-            sender.try_send(pending).ok().unwrap();
-            tickets.push(ticket);
-        }
-        let mut seen = HashSet::new();
-        let mut carried = queue.try_recv().ok();
-        while let Some(first) = carried.take().or_else(|| queue.try_recv().ok()) {
-            let batch;
-            (batch, carried) = gather(first, &mut queue);
-            assert!(batch.len() <= ENTRY_PROPOSALS_MAX);
-            let proposals = batch.iter().map(|pending| pending.proposal.clone());
-            let entry = Entry { floors: vec![requests.floor()], proposals: proposals.collect() };
-            serverv2_machine::encode_entry(&entry).unwrap();
-            assert!(batch.iter().all(|pending| seen.insert(pending.proposal.request)));
-        }
-        assert_eq!(seen.len(), 3000);
-    }
-
-    fn report(bytes: usize) -> Command {
-        let rendered = Rendered::Messages(Blob(vec![7; bytes].into()));
-        StoreReport { room: "room-________________".parse().unwrap(), rendered }.into()
-    }
-
-    #[tokio::test]
-    async fn a_report_may_be_large_and_shares_its_entry_with_nobody_then() {
-        let requests = requests();
-        let (sender, mut queue) = mpsc::channel(16);
-        let mut tickets = Vec::new();
-        let large = report(REPORT_BYTES_MAX);
-        for command in [Tick.into(), Tick.into(), large, report(1), Tick.into(), Tick.into()] {
-            let (pending, ticket) = pending(&requests, command, later());
-            sender.try_send(pending).ok().unwrap();
-            tickets.push(ticket);
-        }
-        let mut sizes = Vec::new();
-        let mut carried = queue.try_recv().ok();
-        while let Some(first) = carried.take().or_else(|| queue.try_recv().ok()) {
-            let batch;
-            (batch, carried) = gather(first, &mut queue);
-            let proposals = batch.iter().map(|pending| pending.proposal.clone());
-            let entry = Entry { floors: vec![requests.floor()], proposals: proposals.collect() };
-            serverv2_machine::encode_entry(&entry).unwrap();
-            sizes.push(batch.len());
-        }
-        assert_eq!(sizes, [2, 1, 3]);
-        let hold = requests.claim(requests.next());
-        let refused = Pending::new(hold, report(ENTRY_BYTES_MAX), None, later()).err();
-        assert_eq!(refused, Some(ProposeError::TooLarge));
-    }
-
-    #[tokio::test]
-    async fn a_proposal_that_is_too_large_is_refused() {
-        let requests = requests();
-        let hold = requests.claim(requests.next());
-        let refused = Pending::new(hold, join(PROPOSAL_BYTES_MAX), None, later()).err();
-        assert_eq!(refused, Some(ProposeError::TooLarge));
-        assert_eq!(requests.open(), 0);
-    }
-
-    #[tokio::test]
-    async fn only_a_proposal_that_never_left_is_called_busy() {
-        let requests = requests();
-        let late = Instant::now();
-        let (waited, ticket_of_waited) = pending(&requests, Tick.into(), late);
-        let (left, ticket_of_left) = pending(&requests, Tick.into(), late);
-        let (wanted, ticket_of_wanted) = pending(&requests, Tick.into(), later());
-        assert!(left.phase.leave());
-        let kept = still_wanted(vec![waited, left, wanted]);
-        assert_eq!(kept.len(), 1);
-        assert_eq!(ticket_of_waited.refused.await, Ok(ProposeError::Busy));
-        assert_eq!(ticket_of_left.refused.await, Ok(ProposeError::Unknown));
-        assert!(!ticket_of_wanted.phase.cancel(), "it may have left");
-        kept[0].phase.come_back();
-        assert!(ticket_of_wanted.phase.cancel());
-        assert!(still_wanted(kept).is_empty(), "a cancelled one does not leave");
-    }
-}
+mod tests;
