@@ -64,8 +64,9 @@ pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError
         .build()
         .map_err(ServeError::Runtime)?;
     let result = runtime.block_on(start(settings, is_child));
-    // What is still running was given its time; a blocked task must not keep the process.
-    runtime.shutdown_background();
+    // It ends with the process. Waiting for it would let a blocked task keep the process, and shutting it down makes each thread
+    // panic that waits for one of its timers, as that of reports does.
+    std::mem::forget(runtime);
     result
 }
 
