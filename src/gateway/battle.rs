@@ -244,11 +244,15 @@ impl Gateway {
     /// Hands a question to the replica, which answers it in its place among the battle's messages.
     pub(super) async fn ask_battle(&self, asked: Asked) {
         let player = asked.payload().get("playerId").and_then(Json::as_str).map(str::to_owned);
-        let Asked { socket, responder, deadline, .. } = asked;
+        let Asked { socket, responder, deadline, answered, .. } = asked;
         let Some((room, seat)) = self.room_of(&socket) else {
             return match responder.event() {
                 // He may watch one.
-                Event::GetState => self.galleries.state(socket, responder),
+                Event::GetState => {
+                    self.galleries.state(socket, responder);
+                    // One at a time: what waits for the galleries is bounded by the sockets, and answers keep their order.
+                    let _ = answered.await;
+                }
                 _ => answer_without_battle(responder),
             };
         };

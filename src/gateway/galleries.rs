@@ -9,7 +9,7 @@ use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::Serialize;
@@ -150,16 +150,23 @@ struct Keeper {
 
 impl Keeper {
     fn run(mut self, wishes: &Receiver<Wish>) {
+        let mut stepped = Instant::now();
         loop {
             let wish = match self.galleries.is_empty() {
                 true => wishes.recv().map_err(|_| RecvTimeoutError::Disconnected),
-                false => wishes.recv_timeout(STEP),
+                false => wishes.recv_timeout(STEP.saturating_sub(stepped.elapsed())),
             };
+            // Anybody can bring these about, and a look at all battles for each would be all that this thread does.
+            let can_wait = matches!(wish, Ok(Wish::State(..) | Wish::Leave(_)));
             match wish {
                 Ok(wish) => self.fulfil(wish),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => return,
             }
+            if can_wait && stepped.elapsed() < STEP {
+                continue;
+            }
+            stepped = Instant::now();
             let cluster = &self.cluster;
             self.galleries.retain(|room, gallery| {
                 survives(|| gallery.go_on(cluster, *room)).unwrap_or_else(|| {

@@ -228,6 +228,23 @@ async fn a_thousand_events_a_second_are_cut_off_while_others_play_on() {
 }
 
 #[tokio::test]
+async fn a_spectator_has_one_question_under_way_so_his_answers_keep_their_order() {
+    let server = Server::start().await;
+    let duel = Duel::started(&server).await;
+    let mut raw = Raw::connect(&server, &guest(&server).await).await;
+    raw.send(&format!(r#"420["joinSpectateBattle",{{"battleRoomId":"{}"}}]"#, duel.room)).await;
+    let watches = raw.text_where("his seat", |text| text.starts_with("430[")).await;
+    assert!(watches.contains("SUCCESS"), "{watches}");
+    for (number, event) in (1..=30).zip(["getState", "getServerState"].iter().cycle()) {
+        raw.send(&format!(r#"42{number}["{event}"]"#)).await;
+    }
+    for number in 1..=30 {
+        let answer = raw.text_where("an answer", |text| text.starts_with("43")).await;
+        assert!(answer.starts_with(&format!("43{number}[")), "{number}: {answer:.80}");
+    }
+}
+
+#[tokio::test]
 async fn a_client_that_never_reads_is_cut_off_or_costs_little() {
     let server = Server::start().await;
     let before = quiet_kib(&server).await;
