@@ -42,6 +42,10 @@ const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
 const GOODBYE: Duration = Duration::from_secs(2);
 /// All that a relay may say about one mail, with its certificates. Beyond it the connection has ended.
 const HEARD_BYTES_MAX: u64 = 256 * 1024;
+/// `Username:` and `Password:` in Base64.
+const LOGIN_QUESTIONS: [&str; 2] = ["VXNlcm5hbWU6", "UGFzc3dvcmQ6"];
+/// The code with which a relay asks them.
+const GO_ON: u16 = 334;
 
 type Client = SmtpClient<Stream>;
 /// What a relay says that it can do.
@@ -125,9 +129,7 @@ impl Relay {
         Envelope { from, to, message }: &Envelope,
     ) -> Result<(), MailError> {
         if let Some(credentials) = &self.credentials {
-            // The library would begin others, too, that it is built without.
-            offers.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
-            client.authenticate(credentials, &offers).await.map_err(failed(Step::Login))?;
+            log_in(client, credentials, &mut offers).await.map_err(failed(Step::Login))?;
         }
         // Headers and text are written in ASCII whatever they say; only the addresses may be otherwise.
         let mut parameters = Parameters::new();
@@ -179,6 +181,26 @@ impl Relay {
         let stream = Box::new(self.tls.connect(name, client.stream).await?);
         Ok(Client { stream, timeout: client.timeout })
     }
+}
+
+/// By PLAIN where that is offered, else by LOGIN.
+async fn log_in(
+    client: &mut Client,
+    credentials: &Credentials<String>,
+    offers: &mut Offers,
+) -> Result<(), Error> {
+    // The library would begin others, too, that it is built without.
+    offers.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
+    if offers.auth_mechanisms != AUTH_LOGIN {
+        return client.authenticate(credentials, &*offers).await.map(drop);
+    }
+    // Relays word their two questions as they like, and the library knows few wordings. Their order is always the same.
+    let mut reply = client.cmd("AUTH LOGIN\r\n").await?;
+    for question in LOGIN_QUESTIONS {
+        reply.assert_code(GO_ON)?;
+        reply = client.cmd(credentials.encode(AUTH_LOGIN, question)? + "\r\n").await?;
+    }
+    reply.assert_positive_completion()
 }
 
 /// What may be said of a failure at this step: a relay's own words may quote the address.

@@ -89,3 +89,16 @@ async fn a_relay_on_this_machine_may_have_a_certificate_of_its_own() {
     assert!(!output.status.success(), "a key is no certificate");
     assert!(String::from_utf8_lossy(&output.stderr).contains("SMTP_CA_FILE"));
 }
+
+#[tokio::test]
+async fn a_relay_may_ask_for_name_and_password_in_its_own_words() {
+    let folder = certificates(
+        "openssl req -x509 $new -days 2 -keyout key.pem -out cert.pem -subj /CN=relay",
+    );
+    let relay = Relay::launch(&["login", &format!("tls={}", folder.path().display())]).await;
+    let with = |password| Options::default().env("SMTP_USER", "ann").env("SMTP_PASS", password);
+    assert_eq!(sent(&relay, with("tell nobody")).await["to"], ANN);
+    let server = relay.used_by(with("a wrong one")).start().await;
+    assert_eq!(ask(&server).await.status, StatusCode::INTERNAL_SERVER_ERROR);
+    server.tells("to log in SMTP_USER").await;
+}

@@ -6,6 +6,7 @@ Python's own mail parser. Ends when its standard input is closed. nobody@ anywhe
 * `refuse`: no recipient is taken.
 * `later`: each recipient is taken when he comes for the second time.
 * `strict`: whoever greets with an address, or with a name without a domain, is sent away.
+* `login`: mail is taken only from `ann` with the password `tell nobody`, who is asked by LOGIN in unusual words.
 * `tls=FOLDER`: STARTTLS comes first, with `cert.pem` and `key.pem` there.
 """
 
@@ -17,7 +18,16 @@ import re
 import ssl
 import sys
 
-from aiosmtpd.smtp import SMTP
+from aiosmtpd.smtp import SMTP, AuthResult
+
+
+class Relay(SMTP):
+    AuthLoginUsernameChallenge = "Username"
+    AuthLoginPasswordChallenge = "Passwort?"
+
+
+def knows_ann(server, session, envelope, mechanism, said):
+    return AuthResult(success=(said.login, said.password) == (b"ann", b"tell nobody"), handled=False)
 
 
 class Handler:
@@ -76,8 +86,11 @@ async def main():
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(f"{folder}/cert.pem", f"{folder}/key.pem")
         tls = {"tls_context": context, "require_starttls": True}
+    login = {}
+    if "login" in handler.manners:
+        login = {"authenticator": knows_ann, "auth_required": True, "auth_exclude_mechanism": ["PLAIN"]}
     loop = asyncio.get_running_loop()
-    server = await loop.create_server(lambda: SMTP(handler, hostname="relay.test", **tls), "127.0.0.1", 0)
+    server = await loop.create_server(lambda: Relay(handler, hostname="relay.test", **tls, **login), "127.0.0.1", 0)
     print("PORT", server.sockets[0].getsockname()[1], flush=True)
     await loop.run_in_executor(None, sys.stdin.read)
 
