@@ -12,7 +12,7 @@ use axum::http::StatusCode;
 use axum::http::header::AUTHORIZATION;
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Redirect, Response};
-use axum::routing::get;
+use axum::routing::{any, get};
 use axum::{Extension, Json, Router};
 use serde::Serialize;
 use serverv2_machine::WallTime;
@@ -48,9 +48,13 @@ pub(crate) fn router(desk: &Desk) -> Router {
     let api = operator::views(desk.clone())
         .merge(operator::deeds(desk.clone()).layer(from_fn(only_operators)))
         .route("/v1/me", get(me).with_state(desk.clone()))
-        .fallback(async || {
-            refused(StatusCode::NOT_FOUND, "UNKNOWN_COMMAND", "there is no such thing")
-        })
+        // No fallback: the route of the page's files would come before it.
+        .route(
+            "/{*unknown}",
+            any(async || {
+                refused(StatusCode::NOT_FOUND, "UNKNOWN_COMMAND", "there is no such thing")
+            }),
+        )
         .layer(from_fn_with_state(desk.clone(), admit));
     Router::new()
         .nest("/console/api", api)

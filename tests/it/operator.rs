@@ -125,6 +125,7 @@ async fn the_console_lets_in_who_has_a_pass_and_lets_act_who_has_one_for_that() 
         let nobody = Http::get(&server, &format!("/console/api/v1/{path}")).send().await;
         nobody.assert_error(401, "TOKEN_MISSING", None);
     }
+    see(&server, &operator, "nothing").await.assert_error(404, "UNKNOWN_COMMAND", None);
     let duel = Duel::started(&server).await;
     let deeds = [
         "leader".to_owned(),
