@@ -5,12 +5,18 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use serde_json::{Map, Number, Value, json};
 
+/// Texts that fit a pattern. One that stands as a strategy by itself is compiled for each text.
+fn like(pattern: &str) -> impl Strategy<Value = String> + use<> {
+    proptest::string::string_regex(pattern).unwrap()
+}
+
 /// Any value at all; the keys are such as somebody looks for.
 pub(crate) fn any_json() -> impl Strategy<Value = Value> {
-    leaf().prop_recursive(6, 60, 8, |inner| {
+    let key = key().boxed();
+    leaf().prop_recursive(6, 60, 8, move |inner| {
         prop_oneof![
             vec(inner.clone(), 0..8).prop_map(Value::Array),
-            vec((key(), inner), 0..8).prop_map(|pairs| Value::Object(Map::from_iter(pairs))),
+            vec((key.clone(), inner), 0..8).prop_map(|pairs| Value::Object(Map::from_iter(pairs))),
         ]
     })
 }
@@ -42,7 +48,7 @@ fn key() -> impl Strategy<Value = String> {
         "maxHp",
         "__proto__",
     ];
-    prop_oneof![3 => prop::sample::select(KEYS).prop_map(str::to_owned), 1 => ".{0,12}"]
+    prop_oneof![3 => prop::sample::select(KEYS).prop_map(str::to_owned), 1 => like(".{0,12}")]
 }
 
 /// A value without parts: the ends of all ranges, and texts of every kind.
@@ -55,9 +61,9 @@ pub(crate) fn leaf() -> impl Strategy<Value = Value> {
         (-2..300i64).prop_map(|number| json!(number)),
         any::<f64>().prop_map(|number| Number::from_f64(number).map_or(Value::Null, Value::Number)),
         prop::sample::select(vec![json!(1e308), json!(-0.0), json!(5e-324), json!(0.5)]),
-        ".{0,30}".prop_map(Value::String),
-        "[a-z_]{0,12}".prop_map(Value::String),
-        "[A-Za-z0-9_-]{21}".prop_map(Value::String),
+        like(".{0,30}").prop_map(Value::String),
+        like("[a-z_]{0,12}").prop_map(Value::String),
+        like("[A-Za-z0-9_-]{21}").prop_map(Value::String),
         (0..20_000usize).prop_map(|length| Value::String("x".repeat(length))),
         prop::sample::select(vec![json!([]), json!({}), json!("use-skill"), json!("surrender")]),
     ]
@@ -172,7 +178,8 @@ pub(crate) enum Slip {
 /// A few of them; `bits` are what is inserted, besides anything.
 pub(crate) fn slips(bits: &'static [&'static str]) -> impl Strategy<Value = Vec<Slip>> {
     let place = any::<Index>;
-    let more = prop_oneof![3 => prop::sample::select(bits).prop_map(str::to_owned), 1 => ".{1,5}"];
+    let more =
+        prop_oneof![3 => prop::sample::select(bits).prop_map(str::to_owned), 1 => like(".{1,5}")];
     let slip = prop_oneof![
         1 => place().prop_map(Slip::Cut),
         3 => (place(), 1..20usize).prop_map(|(at, count)| Slip::Lose(at, count)),

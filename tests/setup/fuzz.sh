@@ -53,6 +53,8 @@ cargo test --locked --workspace --exclude serverv2-sim "${targets[@]}" --no-run 
 
 # Milliseconds in which a case that fails is made smaller.
 export PROPTEST_MAX_SHRINK_TIME=60000
+# Cases that sync files would spend their time on waiting for a disk.
+[[ ! -w /dev/shm ]] || export TMPDIR=/dev/shm
 
 # Rounds of one area until the time is up or something is found. Each draws other cases, and more of them while rounds are short.
 fuzz() {
