@@ -8,6 +8,7 @@
 
 mod bans;
 mod codes;
+mod damage;
 mod hostile;
 mod invariants;
 mod lines;
@@ -75,66 +76,5 @@ proptest! {
         let (answers, machine, _) = replay(&reference.log, &points);
         prop_assert_eq!(&answers, &reference.answers);
         prop_assert_eq!(&machine, &reference.machine);
-    }
-
-    #[test]
-    fn broken_bytes_are_refused_or_harmless(
-        steps in prop_oneof![steps(), in_company()],
-        damage in vec((any::<usize>(), any::<u8>()), 1..6),
-        cut in any::<usize>(),
-    ) {
-        let reference = Reference::run(&steps)?;
-        for entry in &reference.log {
-            let mut bytes = encode_entry(entry).unwrap();
-            spoil(&mut bytes, &damage, cut);
-            if let Ok(entry) = decode_entry(&bytes) {
-                // What is read says the same again.
-                let again = encode_entry(&entry).unwrap();
-                prop_assert_eq!(decode_entry(&again), Ok(entry));
-            }
-        }
-        let mut bytes = Snapshot::take(&reference.machine, &reference.records).encode();
-        spoil(&mut bytes, &damage, cut);
-        if let Ok(snapshot) = Snapshot::decode(&bytes) {
-            let again = snapshot.encode();
-            prop_assert_eq!(Snapshot::decode(&again).unwrap().encode(), again);
-            // It may contradict itself; applying to it must still not panic.
-            let (mut machine, _) = snapshot.restore();
-            let mut records = reference.records.clone();
-            for (index, entry) in (1_000..).zip(&asked_anew(&reference.log, &machine)) {
-                machine.apply_entry(&mut records, index, entry);
-            }
-            machine.digest(&records);
-        }
-    }
-
-    #[test]
-    fn noise_is_no_entry_and_no_snapshot(bytes in vec(any::<u8>(), 0..400)) {
-        let _ = decode_entry(&bytes);
-        if let Ok(snapshot) = Snapshot::decode(&bytes) {
-            snapshot.restore();
-        }
-    }
-}
-
-/// The same entries as if nobody had asked for it before, by the processes that count in this machine.
-fn asked_anew(log: &[Entry], machine: &Machine) -> Vec<Entry> {
-    let mut log = log.to_vec();
-    for request in log.iter_mut().flat_map(|entry| &mut entry.proposals).map(|it| &mut it.request) {
-        let node = machine.nodes().find(|node| node.id == request.node);
-        request.incarnation = node.map_or(request.incarnation, |node| node.incarnation);
-        request.sequence = request.sequence.saturating_add(1_000_000);
-    }
-    log
-}
-
-/// Changes some bytes, and one time in two cuts the end off.
-fn spoil(bytes: &mut Vec<u8>, damage: &[(usize, u8)], cut: usize) {
-    for (place, byte) in damage {
-        let place = place % bytes.len();
-        bytes[place] = *byte;
-    }
-    if cut.is_multiple_of(2) {
-        bytes.truncate(cut / 2 % (bytes.len() + 1));
     }
 }
