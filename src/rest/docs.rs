@@ -4,6 +4,7 @@
 //! browsers are told to ask none. All addresses are relative: a proxy may serve this below a path.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 use std::sync::{Arc, LazyLock};
 
 use axum::Router;
@@ -28,6 +29,8 @@ use crate::config::PageSettings;
 use crate::gateway::asyncapi;
 
 const JSON: &str = "application/json; charset=utf-8";
+/// What stands before the name of a schema that is referred to.
+const REFERENCE: &str = "\"#/components/schemas/";
 /// The groups of routes, and what they are for.
 const TAGS: [(&str, &str); 9] = [
     (
@@ -120,10 +123,12 @@ fn published(described: &OpenApi) -> Bytes {
     loop {
         // Of texts and numbers only: it can't fail.
         let text = serde_json::to_string(&document).unwrap_or_default();
-        let is_used = |name: &str| text.contains(&format!("\"#/components/schemas/{name}\""));
+        let names = memchr::memmem::find_iter(text.as_bytes(), REFERENCE);
+        let used: HashSet<_> =
+            names.filter_map(|at| text[at + REFERENCE.len()..].split('"').next()).collect();
         let Some(components) = &mut document.components else { return text.into() };
         let before = components.schemas.len();
-        components.schemas.retain(|name, _| is_used(name));
+        components.schemas.retain(|name, _| used.contains(name.as_str()));
         if components.schemas.len() == before {
             return text.into();
         }
