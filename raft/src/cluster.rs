@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use serverv2_machine::{
     Command, DrainNode, Incarnation, LogTime, Machine, NodeGone, NodeId, PackRef, Records, Request,
     RequestId, ScopedKey,
@@ -37,9 +38,12 @@ pub struct Cluster(Arc<Node>);
 impl Cluster {
     /// Opens the data folder, recovers, finds or becomes the leader, and announces this process. The
     /// feed starts with that announcement, after everything that was there before.
-    pub async fn start(config: NodeConfig) -> Result<(Self, EffectFeed), StartError> {
-        let (node, gate) = Node::start(&config).await?;
-        Self::join_in(config, node, &gate).await
+    pub fn start(config: NodeConfig) -> BoxFuture<'static, Result<(Self, EffectFeed), StartError>> {
+        // As an `async fn` it would be compiled in each crate that calls it, and all of openraft with it.
+        Box::pin(async move {
+            let (node, gate) = Node::start(&config).await?;
+            Self::join_in(config, node, &gate).await
+        })
     }
 
     /// What follows when the node runs.
