@@ -19,7 +19,7 @@ use crate::text;
 /// Bytes of one event with all its arguments, or of what is kept of a team; a larger one is refused.
 pub(crate) const EVENT_BYTES_MAX: usize = 64 * 1024;
 /// What each kept value costs beside its text.
-const VALUE_BYTES: usize = 32;
+pub(super) const VALUE_BYTES: usize = 32;
 const REQUEST_ID: &str = "requestId";
 
 /// The arguments of an event.

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use serverv2_machine::limits::{ANIMATION_TEXT_MAX, SELECTION_BYTES_MAX, TEAM_BYTES_MAX};
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 
-use super::arguments::{EVENT_BYTES_MAX, arguments};
+use super::arguments::{BadArguments, EVENT_BYTES_MAX, VALUE_BYTES, arguments};
 use super::battle::animation;
 use crate::battle::engine::{
     AnimationRequest, Battle, BattleEngine, Call, Selection, Sink, Viewer, Visible,
@@ -177,6 +177,15 @@ fn is_refused_or_an_animation(payload: &Value) -> Result<(), TestCaseError> {
     Ok(())
 }
 
+/// With itself.
+fn values_in(value: &Value) -> usize {
+    1 + match value {
+        Value::Array(items) => items.iter().map(values_in).sum(),
+        Value::Object(fields) => fields.values().map(values_in).sum(),
+        _ => 0,
+    }
+}
+
 fn choice() -> impl Strategy<Value = Value> {
     prop::sample::select(vec![
         json!({"type": "use-skill", "player": ANN, "skill": PET, "target": "opponent"}),
@@ -220,8 +229,12 @@ proptest! {
                     }
                 }
             }
-            Err(_) => prop_assert!(slips.is_some() || whole.len() > EVENT_BYTES_MAX
-                || whole.contains("requestId") || whole.contains("\\u0000")),
+            Err(_) if slips.is_some() => {}
+            Err(BadArguments::TooLarge) => {
+                let counted = if event == Event::JoinMatchmaking { values_in(&all.into()) } else { 0 };
+                prop_assert!(whole.len() + counted * VALUE_BYTES > EVENT_BYTES_MAX);
+            }
+            Err(_) => prop_assert!(whole.contains("requestId") || whole.contains("\\u0000")),
         }
     }
 

@@ -40,7 +40,7 @@ pub(super) fn rows() -> Vec<Limit> {
             "a team of six has 2.5 KB; newer pages send the player's whole profile along",
             "the session ends"),
         ("One event with its arguments", bytes(EVENT_BYTES_MAX),
-            "a team of six has 2.5 KB. Of `joinMatchmaking` only that counts, not what comes with it",
+            "a team of six has 2.5 KB. Of `joinMatchmaking` only that counts, not what comes with it: its texts, and 32 bytes for each value",
             "`INVALID_PAYLOAD`, or the event's own word ([3.3](events.md#33-acknowledgements))"),
         ("Lists and objects in each other, in one event", count(NESTED_MAX),
             "6 in a team",
