@@ -2,7 +2,8 @@
 //!
 //! The machine decides about families of tokens and revokes them; it never sees a token, only ids. A token counts if
 //! its signature and its expiry are good, if its family is not revoked, and if this node is sure to know of every
-//! revocation: one that lags behind the cluster answers that it can't say.
+//! revocation. One that lags behind the cluster holds the question back for as long as an election may take, and then answers
+//! that it can't say.
 
 use serverv2_machine::{RevokeToken, TokenId};
 use serverv2_raft::{Cluster, SURE_FOR, seldom};
@@ -29,8 +30,22 @@ fn accept(keys: &TokenKeys, cluster: &Cluster, text: &str) -> Result<Claims, Ref
     Ok(claims)
 }
 
-/// The same, where other services may have revoked it. What they have is put into the log.
+/// The same, where other services may have revoked it, and after a node in doubt has had a moment to be sure again.
 pub(crate) async fn accept_shared(
+    keys: &TokenKeys,
+    cluster: &Cluster,
+    blacklist: Option<&Blacklist>,
+    text: &str,
+) -> Result<Claims, Refused> {
+    let ask = || accept_now(keys, cluster, blacklist, text);
+    match ask().await {
+        Err(Refused::Unsure) if cluster.becomes_sure().await => ask().await,
+        told => told,
+    }
+}
+
+/// One try of that. What other services have revoked is put into the log.
+async fn accept_now(
     keys: &TokenKeys,
     cluster: &Cluster,
     blacklist: Option<&Blacklist>,

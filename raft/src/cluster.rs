@@ -146,6 +146,12 @@ impl Cluster {
         if self.0.leaving.load(Ordering::Acquire) { None } else { self.0.certainty.age() }
     }
 
+    /// Waits until that is less than [`SURE_FOR`](crate::SURE_FOR) again, two seconds at most; false at once where others have
+    /// waited as long in vain.
+    pub async fn becomes_sure(&self) -> bool {
+        self.uncertainty().is_some() && self.0.certainty.regained().await
+    }
+
     /// Waits until every node that counts has applied this index, which this node has; false if some
     /// did not say so within `patience`.
     pub async fn applied_everywhere(&self, index: u64, patience: Duration) -> bool {

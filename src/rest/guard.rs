@@ -10,7 +10,7 @@ use std::sync::Arc;
 use axum::extract::{Query, Request, State};
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
@@ -158,13 +158,24 @@ pub(super) async fn look_again(
     request: Request,
     next: Next,
 ) -> Response {
-    let with_token =
-        request.uri().path().starts_with("/api/") && request.headers().contains_key(AUTHORIZATION);
+    let is_api = request.uri().path().starts_with("/api/");
+    let shown = request.headers().get(AUTHORIZATION).filter(|_| is_api).cloned();
     let response = next.run(request).await;
-    if with_token && response.status().is_success() && !access::is_sure(&app.cluster) {
+    if let Some(shown) = shown
+        && response.status().is_success()
+        && !access::is_sure(&app.cluster)
+        && !counts_after_all(&app, shown).await
+    {
         return ApiError::unavailable().into_response();
     }
     response
+}
+
+/// Whether this node is sure again in a moment, and has learnt nothing against the token by then.
+async fn counts_after_all(app: &App, shown: HeaderValue) -> bool {
+    let claims = signed(app, &HeaderMap::from_iter([(AUTHORIZATION, shown)]));
+    app.cluster.becomes_sure().await
+        && claims.ok().is_none_or(|claims| access::still_counts(&app.cluster, claims.token).is_ok())
 }
 
 /// A registered player must show a token.

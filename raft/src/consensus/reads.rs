@@ -13,8 +13,9 @@ use openraft::ReadPolicy;
 use openraft::errors::RaftError;
 use parking_lot::Mutex;
 use serverv2_machine::NodeId;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout, timeout_at};
 
 use super::Raft;
 use super::forward::{self, Forwarder};
@@ -28,6 +29,8 @@ pub const SURE_FOR: Duration = Duration::from_secs(1);
 /// A node that has had no word from a majority for so long serves nobody, whoever leads as far as it remembers: an
 /// election is over sooner, also that of a leader that hangs.
 pub const MAJORITY_SILENT_MAX: Duration = Duration::from_secs(3);
+/// How long callers wait for a node to be sure again, counted from the first of them. An election or a stalled disk is over by then.
+const DOUBT_MAX: Duration = MAJORITY_SILENT_MAX.saturating_sub(SURE_FOR);
 /// Pause before a node that could not say is asked again.
 const RETRY: Duration = Duration::from_millis(20);
 /// How often a node makes sure that it knows all there is. It does not wait for the answer to the question before: to
@@ -84,7 +87,9 @@ pub(crate) struct Certainty {
 #[derive(Default)]
 struct Answered {
     /// When it last asked for all there was, and got it.
-    asked: Mutex<Option<Instant>>,
+    asked: watch::Sender<Option<Instant>>,
+    /// Since when somebody waits for the next answer.
+    doubted: Mutex<Option<Instant>>,
     idle: Mutex<Vec<Reader>>,
 }
 
@@ -96,7 +101,15 @@ impl Certainty {
 
     /// How long ago this node last asked for all there was, and got it.
     pub(crate) fn age(&self) -> Option<Duration> {
-        self.answered.asked.lock().map(|asked| asked.elapsed())
+        self.answered.asked.borrow().map(|asked| asked.elapsed())
+    }
+
+    /// Waits until that is less than [`SURE_FOR`]; false after [`DOUBT_MAX`] without an answer, and at once from then on.
+    pub(crate) async fn regained(&self) -> bool {
+        let doubted = *self.answered.doubted.lock().get_or_insert_with(Instant::now);
+        let mut asked = self.answered.asked.subscribe();
+        let sure = asked.wait_for(|asked| asked.is_some_and(|asked| asked.elapsed() < SURE_FOR));
+        timeout_at(doubted + DOUBT_MAX, sure).await.is_ok_and(|sure| sure.is_ok())
     }
 
     fn reader(&self) -> Reader {
@@ -118,8 +131,8 @@ impl Certainty {
             idle.push(reader);
         }
         if caught_up {
-            let mut last = answered.asked.lock();
-            *last = (*last).max(Some(asked));
+            *answered.doubted.lock() = None;
+            answered.asked.send_modify(|last| *last = (*last).max(Some(asked)));
         }
         caught_up
     }

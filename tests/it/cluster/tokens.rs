@@ -1,7 +1,10 @@
 //! Tokens where there are several nodes: what one is told holds at all of them, also at one that is alone.
 
+use std::time::Duration;
+
 use hyper::Method;
 use serde_json::Value;
+use tokio::time::sleep;
 
 use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
@@ -80,6 +83,33 @@ async fn a_session_is_ended_through_another_node_than_its_own() {
     let ended = by(&ann.access, &trio.nodes[2], Method::DELETE, &path).send().await;
     assert_eq!(ended.json()["data"]["removedSessionCount"], 1, "{ended:?}");
     is_dismissed(&client).await;
+}
+
+#[tokio::test]
+async fn who_shows_a_token_while_the_majority_stands_still_is_answered_when_it_goes_on() {
+    /// Longer than a node is sure of what it knows.
+    const STANDSTILL: Duration = Duration::from_millis(1_100);
+    /// For a request to reach that node.
+    const WAY: Duration = Duration::from_millis(200);
+    let trio = trio().await;
+    let leader = trio.leader(0).await;
+    let node = &trio.nodes[leader];
+    let (ann, bob) = (Holder::of(node).await, Holder::of(node).await);
+    let logout = by(&bob.access, node, Method::POST, "/api/v1/auth/logout").send().await;
+    assert_eq!(logout.status, 200, "{logout:?}");
+
+    let others = [1, 2].map(|step| &trio.nodes[(leader + step) % 3]);
+    others.iter().for_each(|other| other.pause());
+    sleep(STANDSTILL).await;
+    assert_eq!(verify(&bob.access, node).await, 401, "what is known is said at once");
+    let go_on = async {
+        sleep(WAY).await;
+        others.iter().for_each(|other| other.unpause());
+    };
+    let (status, client, ()) =
+        tokio::join!(verify(&ann.access, node), ann.dial(node).open(), go_on);
+    assert_eq!(status, 200);
+    client.settle().await;
 }
 
 #[tokio::test]
