@@ -228,7 +228,9 @@ async fn a_player_is_told_to_leave_whichever_node_he_is_on_and_sockets_are_count
         let nodes = [of(1, 1), of(2, 1), of(3, third)];
         json!({"total": 2 + third, "complete": true, "nodes": nodes})
     };
-    assert_eq!(count().await, counted(1));
+    // A node that is slow to answer is left out, and `complete` says so.
+    let told = eventually("the word of all nodes", count, |now| now["complete"] == true).await;
+    assert_eq!(told, counted(1));
     let (id, client) = &hall.guests[2];
     let answer = hall.post(0, "disconnect", &json!({"playerId": id})).await;
     assert_eq!(answer.json()["data"], json!({"nodesReached": 3, "nodes": 3}));
