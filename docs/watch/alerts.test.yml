@@ -272,14 +272,3 @@ tests:
       - expr: count(ALERTS{alertname="PlayersDoNotComeBack", alertstate="firing"})
         eval_time: 45m
         exp_samples: [{ labels: "{}", value: 1 }]
-
-  - name: nobody has made a backup for two days
-    interval: 1h
-    input_series:
-      - { series: 'serverv2_last_backup_timestamp_seconds{instance_id="game1"}', values: "0x80" }
-    promql_expr_test:
-      - expr: count(ALERTS{alertname="BackupIsOld", alertstate="firing"})
-        eval_time: 71h
-      - expr: count(ALERTS{alertname="BackupIsOld", alertstate="firing"})
-        eval_time: 75h
-        exp_samples: [{ labels: "{}", value: 1 }]

@@ -23,6 +23,7 @@ const asked = [
   ...board.annotations.list.map(({ name, expr }) => ({ title: name, expr })),
 ]
 
+const TRIALS = ['docs/watch/alerts.test.yml', 'docs/watch/alerts.days.test.yml']
 const KEYWORDS = ['and', 'or', 'unless', 'offset', 'bool']
 /** Prometheus makes these itself. */
 const ITS_OWN = ['up', 'ALERTS']
@@ -49,7 +50,7 @@ async function exported() {
 
 test('Prometheus takes its configuration and the rules', () => promtool('check', 'config', 'docs/watch/prometheus.yml'))
 
-test('alerts fire when they should', () => promtool('test', 'rules', 'docs/watch/alerts.test.yml'))
+test('alerts fire when they should', () => promtool('test', 'rules', ...TRIALS))
 
 test('Prometheus understands what the board asks', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'serverv2-watch-'))
@@ -75,8 +76,8 @@ test('alerts and board ask only for what the server says', async () => {
 
 test('each alert is tried and explained', async () => {
   const page = await read('docs/troubleshooting.md')
-  const { tests } = load(await read('docs/watch/alerts.test.yml'))
-  const fired = tests
+  const fired = (await Promise.all(TRIALS.map(read)))
+    .flatMap(text => load(text).tests)
     .flatMap(({ promql_expr_test: questions }) => questions)
     .filter(({ exp_samples: samples }) => samples)
     .map(({ expr }) => /alertname="(\w+)"/.exec(expr)[1])
