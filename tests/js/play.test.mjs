@@ -12,7 +12,12 @@ import { startBrowser } from './browser.mjs'
 import { within } from './fighter.mjs'
 import { createGuest, startCluster, startServer } from './server.mjs'
 
-const BATTLE_DEADLINE_MS = 50_000
+/** Of one step. A battle has none: its length is a matter of chance, and of the machine. */
+const STEP_DEADLINE_MS = 50_000
+/** A click waits for several frames, which a busy machine draws slowly. */
+const CLICK_MS = 5_000
+/** Far more than a battle has. */
+const CHOICES_MAX = 200
 /** What can be chosen now. */
 const FREE = '#choices button[aria-disabled=false]'
 
@@ -26,12 +31,14 @@ after(async () => {
 
 /** Somebody's browser, with its tabs; `check` fails if the page did anything that it should not. */
 async function person(options = {}) {
-  const context = await browser.newContext({ locale: 'en-US', viewport: { width: 1200, height: 900 }, ...options })
+  // Without a graphics card, each frame of motion is drawn by the processor.
+  const usual = { locale: 'en-US', viewport: { width: 1200, height: 900 }, reducedMotion: 'reduce' }
+  const context = await browser.newContext({ ...usual, ...options })
   const complaints = []
   const hosts = new Set()
   const open = async (url, name) => {
     const page = await context.newPage()
-    page.setDefaultTimeout(BATTLE_DEADLINE_MS)
+    page.setDefaultTimeout(STEP_DEADLINE_MS)
     page.on('pageerror', error => complaints.push(error.stack))
     page.on('console', message => message.type() === 'error' && complaints.push(message.text()))
     page.on('request', request => hosts.add(new URL(request.url()).host))
@@ -61,19 +68,17 @@ async function match(first, second) {
 
 /** Uses the strongest skill that there is until the battle is over, or until `enough`. */
 async function fight(page, enough = () => false) {
-  const playing = async () => {
-    for (;;) {
-      // A locator would look twice in a second only.
-      await page.waitForFunction(free => document.querySelector(`${free}, #end:not([hidden])`), FREE)
-      if (await page.isVisible('#end')) return await page.textContent('#result')
-      if (await enough()) return undefined
-      const skills = page.locator('.skill[aria-disabled=false]')
-      const choice = (await skills.count()) > 0 ? skills.last() : page.locator(FREE).first()
-      // The time to choose may just have ended.
-      await choice.click({ timeout: 1_000 }).catch(() => {})
-    }
+  for (let choices = 0; choices < CHOICES_MAX; choices += 1) {
+    // A locator would look twice in a second only.
+    await page.waitForFunction(free => document.querySelector(`${free}, #end:not([hidden])`), FREE)
+    if (await page.isVisible('#end')) return await page.textContent('#result')
+    if (await enough()) return undefined
+    const skills = page.locator('.skill[aria-disabled=false]')
+    const choice = (await skills.count()) > 0 ? skills.last() : page.locator(FREE).first()
+    // The time to choose may just have ended.
+    await choice.click({ timeout: CLICK_MS }).catch(() => {})
   }
-  return await within('end of the battle', playing(), BATTLE_DEADLINE_MS)
+  assert.fail(`no end of the battle after ${CHOICES_MAX} choices`)
 }
 
 /** The first one gives up; both see the end. */
@@ -129,7 +134,7 @@ test('two tabs are two guests, and a battle goes on after one was loaded anew', 
 })
 
 test('a bot of the page plays to the end, and once more', async () => {
-  const { open, check, close } = await person()
+  const { open, check, close } = await person({ reducedMotion: 'no-preference' })
   const page = await open(server.url, 'Ann')
   await page.click('#bot')
   assert.match(await fight(page), /^You have (won!|lost)$/)
