@@ -16,7 +16,7 @@ areas=(
     "redis     .             serverv2          no_bytes_do_harm no_damage_does_harm no_bytes_and_no_numbers whatever_a_key"
     "proxies   .             serverv2          a_broken_header whatever_a_client_says"
     "peers     raft          serverv2_raft     fuzz::wire"
-    "disk      raft          serverv2_raft     fuzz::disk"
+    "disk      raft          serverv2_raft     disk::a_damaged disk::damaged disk::noise disk::records_on disk::what_is_stored"
     "backups   raft          serverv2_raft     no_bytes_bring"
     "log       storage       serverv2_storage  fuzz:: no_bytes_are_taken"
     "machine   raft/machine  properties        equal_logs who_keeps_company"
