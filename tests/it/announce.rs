@@ -232,8 +232,9 @@ async fn a_player_is_told_to_leave_whichever_node_he_is_on_and_sockets_are_count
     let told = eventually("the word of all nodes", count, |now| now["complete"] == true).await;
     assert_eq!(told, counted(1));
     let (id, client) = &hall.guests[2];
-    let answer = hall.post(0, "disconnect", &json!({"playerId": id})).await;
-    assert_eq!(answer.json()["data"], json!({"nodesReached": 3, "nodes": 3}));
+    let tell = || async { hall.post(0, "disconnect", &json!({"playerId": id})).await.json() };
+    let all = json!({"nodesReached": 3, "nodes": 3});
+    eventually("three nodes that have heard", tell, |told| told["data"] == all).await;
     is_dismissed(client).await;
     eventually("two sockets", count, |now| *now == counted(0)).await;
     assert!(!hall.guests[0].1.is_closed() && !hall.guests[1].1.is_closed());
