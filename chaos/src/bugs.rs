@@ -20,8 +20,8 @@ use crate::report;
 use crate::run::{self, Order, Planting};
 use crate::workload::{Crowd, Temper};
 
-/// Runs of one bug.
-const RUNS_MAX: u64 = 4;
+/// Runs of one bug. Some show in one run of three only.
+const RUNS_MAX: u64 = 10;
 /// Longest time for one run: a bug may keep it from its end.
 const RUN_MAX: Duration = Duration::from_secs(150);
 /// Who logs in and out: so many that a node which is cut off does not keep all of them waiting.
