@@ -240,6 +240,7 @@ impl Replica {
                 self.battle.leave(*seat, *reason, call, stage);
                 InputResult::Done
             }
+            Input::Pause { .. } => InputResult::Done,
             Input::Tick => {
                 self.battle.tick(call, stage);
                 InputResult::Done

@@ -38,6 +38,10 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("PENDING_REPORTS_WIDE_MAX", "made of battles"),
     ("PENDING_BYTES_WIDE_MAX", "made of battles"),
     ("PENDING_REPORT_BYTES_MAX", "made of battles"),
+    ("PAUSES_MAX", "the server's own commands"),
+    ("CHECKPOINT_BYTES_MAX", "made of battles"),
+    ("CHECKPOINTS_BYTES_MAX", "made of battles"),
+    ("END_REASON_BYTES_MAX", "made of battles"),
     ("FAULT_BYTES_MAX", "the server's own text"),
     ("REPORTS_SWEPT_MAX", "the server's own commands"),
 ];

@@ -29,6 +29,7 @@ mod players;
 mod queue;
 mod ratings;
 mod reports;
+mod scripted;
 mod sessions;
 mod table;
 mod tick;
@@ -46,6 +47,7 @@ pub use players::*;
 pub use queue::*;
 pub use ratings::*;
 pub use reports::*;
+pub use scripted::*;
 pub use sessions::*;
 pub use tick::*;
 pub use tokens::*;
@@ -101,6 +103,9 @@ table::commands! {
         PutBan => Ended,
         LiftBan => Done,
         ErasePlayer => Swept,
+        EndBattleBecause => Done,
+        SaveCheckpoint => Done,
+        PauseClocks => Done,
     }
 }
 

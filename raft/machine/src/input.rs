@@ -50,6 +50,13 @@ pub enum Input {
     Leave(Seat, LeaveReason),
     /// Time passed: the battle's `wake_at` was reached.
     Tick,
+    /// The clocks stop while a player waits for their node to rebuild the battle. Needs behaviour level 7.
+    Pause {
+        /// The player who waits.
+        seat: Seat,
+        /// Longest duration in milliseconds; 0 ends this player's pause.
+        ms: u32,
+    },
 }
 
 impl fmt::Display for Input {
@@ -66,6 +73,7 @@ impl fmt::Display for Input {
             Self::EndAnimation { by, id } => write!(f, "end-animation {by} {id}"),
             Self::Leave(seat, reason) => write!(f, "leave {seat} {reason}"),
             Self::Tick => f.write_str("tick"),
+            Self::Pause { seat, ms } => write!(f, "pause {seat} {ms}ms"),
         }
     }
 }
@@ -98,6 +106,14 @@ pub struct Outcome {
     pub winner: Option<Seat>,
     /// Why it is over.
     pub reason: EndReason,
+}
+
+impl Outcome {
+    /// Whether the battle with these inputs ended because its loser was gone for good.
+    pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
+        let loser_left = |last: &NumberedInput| matches!(last.input, Input::Leave(seat, _) if self.winner == Some(seat.opponent()));
+        self.reason == EndReason::Surrender && inputs.last().is_some_and(loser_left)
+    }
 }
 
 impl fmt::Display for Outcome {

@@ -23,6 +23,8 @@
 //! | 5 | 0.1.0 | [`BlockPlayer`](crate::BlockPlayer): two who are never paired |
 //! | 6 | 0.1.0 | [`PutBan`](crate::PutBan): who may not play |
 //! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): a player's data goes |
+//! | 7 | 0.1.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and cost no clock time |
+//! | 7 | 0.1.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports keep their [`ReportDetails`](crate::ReportDetails) |
 //!
 //! A new command states its level beside its struct (the compiler asks for it), and so does an older one for
 //! a value that it did not have before; whoever would propose it below that level is refused, and does without.
@@ -33,7 +35,7 @@
 pub const FIRST_LEVEL: u32 = 1;
 
 /// The highest behaviour level of this build: what a node states in [`NodeUp`](crate::NodeUp).
-pub const LATEST_LEVEL: u32 = 6;
+pub const LATEST_LEVEL: u32 = 7;
 
 /// From this level on a session lives as long as any of its sockets.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
@@ -52,3 +54,6 @@ pub(crate) const BANS_LEVEL: u32 = 6;
 
 /// From this level on a player can be forgotten.
 pub(crate) const ERASING_LEVEL: u32 = 6;
+
+/// From this level on scripted battles have checkpoints and clock pauses, and reports keep the true end reason.
+pub const SCRIPTED_LEVEL: u32 = 7;

@@ -44,7 +44,7 @@
 //! # The order of the modules
 //!
 //! From bottom to top; each names only those before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `lines`, `codec`,
-//! `records`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `parties`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `parties`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
 //! # How to add a command
 //!
@@ -61,6 +61,7 @@ mod applied;
 mod apply;
 mod bans;
 mod blocks;
+mod checkpoints;
 mod clock;
 mod codec;
 mod commands;
@@ -87,6 +88,7 @@ pub use applied::{
 };
 pub use bans::{Ban, Banned, BansView};
 pub use blocks::BlocksView;
+pub use checkpoints::Checkpoint;
 pub use clock::{LogTime, WallTime};
 pub use codec::CodecError;
 pub use commands::*;
@@ -100,7 +102,7 @@ pub use input::{
     BattleSetup, Clocks, CodeHash, Digest, EndReason, Input, LeaveReason, NumberedInput, Outcome,
     PackRef, SetupSeat,
 };
-pub use levels::{FIRST_LEVEL, LATEST_LEVEL};
+pub use levels::{FIRST_LEVEL, LATEST_LEVEL, SCRIPTED_LEVEL};
 pub use lines::{Found, Line, May, Pairing, RatingSystem, Terms, Waiter, Waiting, Window};
 pub use networks::{BadNetwork, Network};
 pub use packs::{PacksView, StoredPack};
@@ -113,8 +115,8 @@ pub use ratings::{
 };
 pub use records::{KeyValue, Kind, MemoryRecords, Order, Player, RecordIter, Records, Value};
 pub use reports::{
-    ERASED_NAME, PendingReport, PlayerStats, ReportEnd, ReportId, ReportMessages, ReportResult,
-    ReportRow, ReportStatistics, ReportsView, WhyMissing,
+    ERASED_NAME, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId, ReportMessages,
+    ReportResult, ReportRow, ReportStatistics, ReportsView, WhyMissing,
 };
 pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3};
 pub use state::accounts::RecordsHome;

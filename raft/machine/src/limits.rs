@@ -50,6 +50,14 @@ pub const TICKETS_MAX: usize = 100_000;
 pub const ROOMS_MAX: usize = 50_000;
 /// Inputs of one battle; one more aborts it.
 pub const INPUTS_MAX: u32 = 5_000;
+/// Clock pauses and their ends for one seat of a battle; another pause is refused.
+pub const PAUSES_MAX: usize = 64;
+/// Bytes of one checkpoint, which has a log entry of its own; a larger one is refused.
+pub const CHECKPOINT_BYTES_MAX: usize = REPORT_BYTES_MAX;
+/// Bytes of all checkpoints; one that does not fit is dropped, and its room keeps the older one.
+pub const CHECKPOINTS_BYTES_MAX: u64 = 512 * 1024 * 1024;
+/// Bytes of the end reason that rules give; a longer one is truncated in the report.
+pub const END_REASON_BYTES_MAX: usize = 200;
 /// Log time after which a room is aborted whatever happens in it.
 pub const ROOM_AGE_MAX_MS: u64 = 4 * 3_600_000;
 /// How long an ended room stays readable after a regular end.
@@ -163,6 +171,7 @@ pub const REPORTS_SWEPT_MAX: u32 = 100;
 
 const _: () = assert!(PROPOSAL_BYTES_MAX < REPORT_BYTES_MAX && REPORT_BYTES_MAX < ENTRY_BYTES_MAX);
 const _: () = assert!(PENDING_REPORT_BYTES_MAX / RECORD_BYTES_MAX < u16::MAX as usize);
+const _: () = assert!(CHECKPOINT_BYTES_MAX / RECORD_BYTES_MAX < u8::MAX as usize);
 const _: () = assert!(PROPOSAL_BYTES_MAX < ENTRY_BYTES_MAX);
 const _: () = assert!(PACK_PART_BYTES_MAX + 4096 <= PROPOSAL_BYTES_MAX);
 const _: () = assert!(TEAM_BYTES_MAX < PROPOSAL_BYTES_MAX);

@@ -84,9 +84,13 @@ impl Kind {
     pub(crate) const BAN: Self = Self::new(b'u', BAN_KEY);
     /// When bans end, by that and by player or network.
     pub(crate) const BAN_END: Self = Self::new(b'v', NUMBER_KEY + BAN_KEY);
+    /// [`ReportDetails`](crate::ReportDetails), by the report's number.
+    pub(crate) const REPORT_DETAILS: Self = Self::new(b'x', NUMBER_KEY);
+    /// Pieces of checkpoints, by room, input number and piece number.
+    pub(crate) const CHECKPOINT: Self = Self::new(b'y', crate::ids::NANO_ID_LEN + 4 + 1);
 
     /// All of them, in the order of their first bytes.
-    pub(crate) const ALL: [Self; 23] = [
+    pub(crate) const ALL: [Self; 25] = [
         Self::REPORT_PIECE,
         Self::PLAYER_REPORT,
         Self::COUNTER,
@@ -110,6 +114,8 @@ impl Kind {
         Self::BAN,
         Self::BAN_END,
         Self::PENDING_PIECE,
+        Self::REPORT_DETAILS,
+        Self::CHECKPOINT,
     ];
 
     pub(crate) const fn new(tag: u8, rest: usize) -> Self {
@@ -172,6 +178,8 @@ pub(crate) enum Counter {
     PendingBytes = 8,
     /// Bans.
     Bans = 9,
+    /// Bytes of all checkpoints.
+    CheckpointBytes = 10,
 }
 
 /// Which way a range is read.

@@ -23,8 +23,8 @@ mod store;
 mod view;
 
 pub use rows::{
-    ERASED_NAME, PendingReport, PlayerStats, ReportEnd, ReportId, ReportMessages, ReportResult,
-    ReportRow, WhyMissing,
+    ERASED_NAME, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId, ReportMessages,
+    ReportResult, ReportRow, WhyMissing,
 };
 pub(crate) use store::{Oldest, Store, Writer};
 pub use view::{ReportStatistics, ReportsView};

@@ -273,7 +273,7 @@ impl fmt::Display for StateDigest {
     }
 }
 
-fn open_battle(machine: &Machine, id: RoomId) -> Result<&Room, Rejection> {
+pub(super) fn open_battle(machine: &Machine, id: RoomId) -> Result<&Room, Rejection> {
     let room = machine.rooms.get(id).ok_or(Rejection::RoomUnknown)?;
     if room.is_live() { Ok(room) } else { Err(Rejection::BattleOver) }
 }

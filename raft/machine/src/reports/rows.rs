@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sha1::{Digest as _, Sha1};
 
 use crate::clock::{LogTime, WallTime};
-use crate::ids::{NodeId, PlayerId, RoomId, Seat};
+use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId, Seat};
 use crate::input::{Digest, Outcome};
 
 /// Names the format of all values of this file.
@@ -103,6 +103,17 @@ impl ReportRow {
         let seconds = u32::try_from(seconds).unwrap_or(u32::MAX).min(i32::MAX as u32);
         ReportEnd { at: wall.max(self.started), seconds, result }
     }
+}
+
+/// Facts about an ended battle for which [`ReportRow`] has no field. Stored from behaviour level 7 on, unless empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportDetails {
+    /// The rule set of a scripted battle: its rules need it to replay the battle.
+    pub rule_set: Option<RuleSetId>,
+    /// Whether the loser disconnected and did not return. The outcome calls that a surrender.
+    pub disconnected: bool,
+    /// The end reason that the rules gave.
+    pub reason: Option<Arc<str>>,
 }
 
 /// How a reported battle ended.

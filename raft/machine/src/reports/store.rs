@@ -5,8 +5,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::rows::{
-    ERASED_NAME, OfPlayer, PendingReport, ROW_FORMAT, ReportEnd, ReportId, ReportMessages,
-    ReportResult, ReportRow, WhyMissing,
+    ERASED_NAME, OfPlayer, PendingReport, ROW_FORMAT, ReportDetails, ReportEnd, ReportId,
+    ReportMessages, ReportResult, ReportRow, WhyMissing,
 };
 use crate::clock::{LogTime, WallTime};
 use crate::codec;
@@ -68,6 +68,7 @@ pub(crate) trait Store {
     fn report_number(&self, id: ReportId) -> Option<u64>;
     fn report(&self, report: u64) -> Option<ReportRow>;
     fn fault(&self, report: u64) -> Option<String>;
+    fn details(&self, report: u64) -> ReportDetails;
     fn of_player(&self, player: PlayerId) -> OfPlayer;
     /// A blob that was stored with so many bytes.
     fn pieces(&self, kind: Kind, report: u64, bytes: u32) -> Vec<u8>;
@@ -93,6 +94,11 @@ impl Store for dyn Records + '_ {
     fn fault(&self, report: u64) -> Option<String> {
         let value = self.get(&key(Kind::REPORT_FAULT, report))?;
         Some(String::from_utf8_lossy(&value).into_owned())
+    }
+
+    fn details(&self, report: u64) -> ReportDetails {
+        let value = self.get(&key(Kind::REPORT_DETAILS, report));
+        value.map_or_else(ReportDetails::default, |value| self.decoded(&value))
     }
 
     fn of_player(&self, player: PlayerId) -> OfPlayer {
@@ -161,7 +167,26 @@ impl Writer<'_> {
         }
     }
 
+    pub(crate) fn put_details(&mut self, report: u64, details: &ReportDetails) {
+        if *details != ReportDetails::default() {
+            self.encode(key(Kind::REPORT_DETAILS, report), details);
+        }
+    }
+
+    /// The rules' end reason is free text, which may name a player.
+    fn forget_reason(&mut self, report: u64) {
+        let mut details = self.records().details(report);
+        if let Some(reason) = &mut details.reason {
+            *reason = "finished".into();
+            self.put_details(report, &details);
+        }
+    }
+
     fn remove_row(&mut self, report: u64, row: &ReportRow) {
+        let details = key(Kind::REPORT_DETAILS, report);
+        if self.0.get(&details).is_some() {
+            self.0.set(details, None);
+        }
         self.0.set(key(Kind::REPORT, report), None);
         if matches!(row.end, Some(ReportEnd { result: ReportResult::Abandoned { .. }, .. })) {
             self.0.set(key(Kind::REPORT_FAULT, report), None);
@@ -258,6 +283,7 @@ impl Writer<'_> {
             row.messages = ReportMessages::Missing(WhyMissing::PlayerErased);
         }
         self.0.set(key(Kind::REPORT_FAULT, report), None);
+        self.forget_reason(report);
         let players = row.players;
         for seat in Seat::BOTH.into_iter().filter(|seat| players[seat.index()] == player) {
             row.players[seat.index()] = PlayerId::erased(seat);

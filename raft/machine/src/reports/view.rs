@@ -1,6 +1,8 @@
 //! Looking at reports: everything here reads some records by their keys, however many there are.
 
-use super::rows::{OfPlayer, PendingReport, PlayerStats, ReportId, ReportMessages, ReportRow};
+use super::rows::{
+    OfPlayer, PendingReport, PlayerStats, ReportDetails, ReportId, ReportMessages, ReportRow,
+};
 use super::store::{self, Store};
 use crate::codec;
 use crate::ids::{PlayerId, RoomId};
@@ -104,6 +106,11 @@ impl<'a> ReportsView<'a> {
     /// Why a battle could not go on, if somebody said so ([`FailBattle`](crate::FailBattle)).
     pub fn fault(self, id: ReportId) -> Option<String> {
         self.0.fault(self.0.report_number(id)?)
+    }
+
+    /// The details of a report; empty if it has none.
+    pub fn details(self, id: ReportId) -> ReportDetails {
+        self.0.report_number(id).map(|number| self.0.details(number)).unwrap_or_default()
     }
 
     /// How many battles wait to be rendered, and the bytes of what is kept for that.

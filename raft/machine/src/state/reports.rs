@@ -9,11 +9,11 @@ use super::{Machine, Turn};
 use crate::effect::Effect;
 use crate::ids::{RoomId, Seat};
 use crate::input::{BattleSetup, Digest, Outcome};
-use crate::levels::BACKLOG_LEVEL;
+use crate::levels::{BACKLOG_LEVEL, SCRIPTED_LEVEL};
 use crate::limits::{REPORTS_MAX, REPORTS_WAITING_MAX};
 use crate::reports::{
-    Oldest, PendingReport, ReportId, ReportMessages, ReportResult, ReportRow, ReportsView,
-    Store as _, Writer,
+    Oldest, PendingReport, ReportDetails, ReportId, ReportMessages, ReportResult, ReportRow,
+    ReportsView, Store as _, Writer,
 };
 
 /// Whether battles get reports.
@@ -83,6 +83,15 @@ impl Machine {
             // The room is still there: it lingers.
             if let Some(room) = self.rooms.get(id) {
                 home = room.home;
+                if self.level >= SCRIPTED_LEVEL {
+                    let terms = self.rooms.terms.get(&id).filter(|_| room.setup.pack.is_stored());
+                    let details = ReportDetails {
+                        rule_set: terms.map(|terms| terms.rule_set.clone()),
+                        disconnected: outcome.is_disconnect(&room.inputs),
+                        reason: None,
+                    };
+                    Writer(turn.records).put_details(report, &details);
+                }
                 let pending = PendingReport::new(id, home, turn.now, digest);
                 let battle = (&*room.setup, &room.inputs[..]);
                 let kept = Writer(turn.records).put_pending(

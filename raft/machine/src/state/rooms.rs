@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::due::Due;
 use super::seats::SeatState;
 use super::{Machine, Turn};
+use crate::checkpoints;
 use crate::clock::LogTime;
 use crate::effect::Effect;
 use crate::ids::{NanoId, NodeId, PlayerId, RoomId, Seat, SessionId, SessionKey};
@@ -299,7 +300,10 @@ impl Machine {
     }
 
     pub(crate) fn remove_room(&mut self, turn: &mut Turn<'_>, id: RoomId) {
-        if self.rooms.remove(id).is_some() {
+        if let Some(room) = self.rooms.remove(id) {
+            if room.setup.pack.is_stored() {
+                checkpoints::remove(turn.records, id);
+            }
             turn.emit(Effect::RoomRemoved { room: id });
         }
     }

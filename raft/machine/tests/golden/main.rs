@@ -17,7 +17,7 @@ use serverv2_machine::{
     EndBattle, EndReason, Entry, FailBattle, Incarnation, Input, Issued, JoinQueue, KeyScope,
     LATEST_LEVEL, Lifetimes, LogTime, Machine, MemoryRecords, NodeGone, NodeId, NodeUp,
     OpenSession, Outcome, PackRef, Player, PlayerId, Proposal, Purpose, RaiseLevel, Records,
-    RecordsHome, RefreshTokens, Rendered, Reply, RequestId, RevokeToken, ScopedKey, Seat,
+    RecordsHome, RefreshTokens, Rendered, Reply, RequestId, RevokeToken, RoomId, ScopedKey, Seat,
     SessionKey, SetRecords, SetReports, Snapshot, StorePack, StoreReport, WallTime, decode_entry,
     encode_entry,
 };
@@ -25,10 +25,12 @@ use serverv2_machine::{
 mod bans;
 mod company;
 mod entries;
+mod scripted;
 
 use bans::{banned, entries_of_level_6};
 use company::{entries_of_level_5, in_company};
 use entries::{entries, entries_of_level_4};
+use scripted::{entries_of_level_7, scripted};
 
 #[test]
 fn every_command_keeps_its_bytes() {
@@ -55,12 +57,13 @@ fn bytes_of_released_commands_decode_to_equal_values() {
 }
 
 /// What came with a later behaviour level has a file of its own: the older ones never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 4] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 5] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
         ("entries-1-level-5.txt", entries_of_level_5()),
         ("entries-1-level-6.txt", entries_of_level_6()),
+        ("entries-1-level-7.txt", entries_of_level_7()),
     ]
 }
 
@@ -74,7 +77,7 @@ fn no_command_is_without_bytes() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // A new command changes this number, here and nowhere else.
-    assert_eq!(kinds.len(), 48);
+    assert_eq!(kinds.len(), 51);
 }
 
 #[test]
@@ -100,18 +103,30 @@ fn a_released_snapshot_decodes_to_an_equal_machine() {
 }
 
 /// One of each version, and one with the records that came later.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 5] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 6] {
     [
         ("snapshot-1.txt", busy()),
         ("snapshot-2.txt", doubled()),
         ("snapshot-3.txt", in_company()),
         ("snapshot-1-level-4.txt", studio()),
         ("snapshot-1-level-6.txt", banned()),
+        ("snapshot-3-level-7.txt", scripted()),
     ]
 }
 
 /// A studio's pack, another one that is not whole, and a battle whose rules have failed.
 fn studio() -> (Machine, MemoryRecords) {
+    let up = NodeUp { packs: Vec::new(), level: 4, grace_ms: 0 };
+    studio_with([up.into(), RaiseLevel { level: 4 }.into()], |room| {
+        vec![FailBattle { room, after: 0, why: "x is undefined".into() }.into()]
+    })
+}
+
+/// Two packs and a battle, between the given commands.
+fn studio_with(
+    first: [Command; 2],
+    last: impl FnOnce(RoomId) -> Vec<Command>,
+) -> (Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let mut sequence = 0;
     let mut apply = |command: Command| {
@@ -122,8 +137,9 @@ fn studio() -> (Machine, MemoryRecords) {
         assert!(applied.outcome.is_ok(), "{applied}");
         applied
     };
-    apply(NodeUp { packs: Vec::new(), level: 4, grace_ms: 0 }.into());
-    apply(RaiseLevel { level: 4 }.into());
+    for command in first {
+        apply(command);
+    }
     apply(SetReports { enabled: true }.into());
     apply(store_pack(5, 0, 2).into());
     apply(store_pack(5, 1, 2).into());
@@ -146,7 +162,9 @@ fn studio() -> (Machine, MemoryRecords) {
             _ => None,
         });
     }
-    apply(FailBattle { room: room.unwrap(), after: 0, why: "x is undefined".into() }.into());
+    for command in last(room.unwrap()) {
+        apply(command);
+    }
     (machine, records)
 }
 

@@ -8,9 +8,10 @@ use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, Blob, BlockPlayer, Clocks, CloseSession,
     Command, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, FailBattle, ForgetNode,
     Incarnation, Input, JoinLine, JoinQueue, KeepRatings, LeaveReason, Line, NanoId, NodeGone,
-    NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing, PlayerId,
-    RaiseLevel, Rating, RatingSystem, RecordsHome, RenamePlayer, RoomId, Seat, SessionKey,
-    SetRecords, SocketId, Spread, StartParty, StateDigest, StorePack, TickBattle, WallTime, Window,
+    NodeId, NodeUp, OpenSession, OpenSessionOutside, Outcome, PackRef, Pairing, PauseClocks,
+    PlayerId, RaiseLevel, Rating, RatingSystem, RecordsHome, RenamePlayer, RoomId, SaveCheckpoint,
+    Seat, SessionKey, SetRecords, SocketId, Spread, StartParty, StateDigest, StorePack, TickBattle,
+    WallTime, Window,
 };
 
 /// One of them, about this session and room, through this socket.
@@ -92,6 +93,8 @@ pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: Roo
             let rule_set = strange().rule_set;
             StartParty { session, team: None, rule_set, clocks }.into()
         }
+        37 => PauseClocks { room, seat: by, ms: u32::MAX }.into(),
+        38 => SaveCheckpoint { room, after: u32::MAX, bytes: Blob([what].into()) }.into(),
         _ => {
             let outcome = Outcome { winner: Some(by), reason: EndReason::AllPetFainted };
             EndBattle { room, after: u32::MAX, outcome, digest: Digest([9; 32]) }.into()

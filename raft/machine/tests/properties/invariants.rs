@@ -250,7 +250,11 @@ fn fits(input: &Input) -> bool {
     match input {
         Input::Select(_, text) => text.len() <= SELECTION_BYTES_MAX,
         Input::StartAnimation { source, .. } => source.len() <= ANIMATION_TEXT_MAX,
-        Input::Ready(_) | Input::EndAnimation { .. } | Input::Leave(..) | Input::Tick => true,
+        Input::Ready(_)
+        | Input::EndAnimation { .. }
+        | Input::Leave(..)
+        | Input::Tick
+        | Input::Pause { .. } => true,
     }
 }
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    AbandonBattle, AbortBattle, ActivatePack, AppendInput, Banned, Clocks, CloseSession, Command,
-    CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle, EndReason, EndSessions,
-    ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input, JoinQueue, LeaveQueue,
-    LeaveReason, Lifetimes, LiftBan, NanoId, NodeGone, NodeUp, OpenSession, Outcome, PutBan,
-    RaiseLevel, RefreshTokens, RenamePlayer, RevokeToken, Seat, SocketId, StateDigest, Tick,
-    TickBattle, WallTime,
+    AbandonBattle, AbortBattle, ActivatePack, AppendInput, Banned, Blob, Clocks, CloseSession,
+    Command, CreateGuestWithTokens, CreatePlayer, Digest, DrainNode, EndBattle, EndBattleBecause,
+    EndReason, EndSessions, ErasePlayer, FIRST_LEVEL, FailBattle, ForgetNode, Incarnation, Input,
+    JoinQueue, LeaveQueue, LeaveReason, Lifetimes, LiftBan, NanoId, NodeGone, NodeUp, OpenSession,
+    Outcome, PauseClocks, PutBan, RaiseLevel, RefreshTokens, RenamePlayer, RevokeToken,
+    SaveCheckpoint, Seat, SocketId, StateDigest, Tick, TickBattle, WallTime,
 };
 
 use crate::packs::{pack, store_pack};
@@ -75,7 +75,9 @@ impl World {
                 PutBan { whom, until, reason, by: "ops".into() }.into()
             }
             "erase" => ErasePlayer { player: self.player(positional(args)?) }.into(),
-            "tick-battle" | "end" | "abort" | "fail" | "state-digest" => self.result(name, args)?,
+            "tick-battle" | "end" | "abort" | "fail" | "state-digest" | "checkpoint" | "pause" => {
+                self.result(name, args)?
+            }
             "store-pack" => store_pack(args)?,
             "line" | "block" | "unblock" | "keep-ratings" | "found-rating" | "open-party"
             | "join-party" | "start-party" | "party" => self.company_command(name, args)?,
@@ -223,9 +225,17 @@ impl World {
             let rebuilt = args.next_pos().is_some();
             return Ok(StateDigest { room, number, digest: Digest([7; 32]), rebuilt }.into());
         }
+        if name == "pause" {
+            let (seat, ms) = (seat(positional(args)?)?, number(positional(args)?)?);
+            return Ok(PauseClocks { room, seat, ms }.into());
+        }
         let after = number(args.take_key("after").ok_or("after= is missing")?)?;
         Ok(match name {
             "tick-battle" => TickBattle { room, after }.into(),
+            "checkpoint" => {
+                let bytes = vec![b'c'; number(args.take_key("bytes").ok_or("bytes= is missing")?)?];
+                SaveCheckpoint { room, after, bytes: Blob(bytes.into()) }.into()
+            }
             "abort" => AbortBattle { room, after }.into(),
             "fail" => FailBattle { room, after, why: positional(args)?.into() }.into(),
             _ => {
@@ -235,7 +245,11 @@ impl World {
                     _ => EndReason::Surrender,
                 };
                 let outcome = Outcome { winner, reason };
-                EndBattle { room, after, outcome, digest: Digest([9; 32]) }.into()
+                let end = EndBattle { room, after, outcome, digest: Digest([9; 32]) };
+                match args.take_key("because") {
+                    Some(reason) => EndBattleBecause { end, reason: reason.into() }.into(),
+                    None => end.into(),
+                }
             }
         })
     }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
-use serverv2_machine::{BansView, Records, ReportId, ReportsView, RoomId, Seat, Value};
+use serverv2_machine::{BansView, Checkpoint, Records, ReportId, ReportsView, RoomId, Seat, Value};
 
 use crate::world::{Failure, World, positional};
 
@@ -88,6 +88,17 @@ impl World {
                     None => writeln!(out, "none")?,
                 }
             }
+            "details" => {
+                let id = ReportId::of(self.room(positional(args)?)?);
+                let details = ReportsView::of(&self.records).details(id);
+                let rule_set = details.rule_set.as_ref().map(|id| id.as_str());
+                let (disconnected, reason) = (details.disconnected, &details.reason);
+                writeln!(out, "rule set {rule_set:?} disconnected={disconnected} {reason:?}")?;
+            }
+            "checkpoint" => match Checkpoint::of(&self.records, self.room(positional(args)?)?) {
+                Some(it) => writeln!(out, "after={} bytes={}", it.after, it.bytes.len())?,
+                None => writeln!(out, "none")?,
+            },
             "bans" => {
                 let view = BansView::of(&self.records);
                 for (whom, ban) in view.after(None, 9, self.wall()) {

@@ -1,0 +1,133 @@
+//! Commands that only battles with scripted rules need: checkpoints, clock pauses during a rebuild, and the rules' own
+//! end reason.
+
+use std::fmt;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::Rule;
+use super::battles::{EndBattle, open_battle};
+use super::reports::Blob;
+use crate::applied::{Done, Rejection};
+use crate::checkpoints;
+use crate::ids::{RoomId, Seat};
+use crate::input::Input;
+use crate::levels::SCRIPTED_LEVEL;
+use crate::limits::{CHECKPOINT_BYTES_MAX, END_REASON_BYTES_MAX, PAUSES_MAX, clipped};
+use crate::reports::{ReportId, Store as _, Writer};
+use crate::state::{Machine, Turn};
+
+/// [`EndBattle`] with the reason that the rules gave. The battle's report keeps it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EndBattleBecause {
+    /// The end itself.
+    pub end: EndBattle,
+    /// Truncated after [`END_REASON_BYTES_MAX`].
+    pub reason: Arc<str>,
+}
+
+impl Rule for EndBattleBecause {
+    const POSITION: u32 = 48;
+    const KIND: u8 = 49;
+    const LEVEL: u32 = SCRIPTED_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+        self.end.apply(machine, turn)?;
+        if let Some(report) = turn.records.report_number(ReportId::of(self.end.room)) {
+            let mut details = turn.records.details(report);
+            details.reason = Some(clipped(&self.reason, END_REASON_BYTES_MAX));
+            Writer(turn.records).put_details(report, &details);
+        }
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for EndBattleBecause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} because {:?}", self.end, clipped(&self.reason, END_REASON_BYTES_MAX))
+    }
+}
+
+/// Stores a [`Checkpoint`](crate::Checkpoint) of a live battle in place of its older one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SaveCheckpoint {
+    /// Which room.
+    pub room: RoomId,
+    /// Number of the last input that it contains.
+    pub after: u32,
+    /// At least one, at most [`CHECKPOINT_BYTES_MAX`].
+    pub bytes: Blob,
+}
+
+impl Rule for SaveCheckpoint {
+    const POSITION: u32 = 49;
+    const KIND: u8 = 50;
+    const LEVEL: u32 = SCRIPTED_LEVEL;
+    const IS_LARGE: bool = true;
+
+    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+        let room = open_battle(machine, self.room)?;
+        let is_valid = room.setup.pack.is_stored()
+            && self.after <= room.last_number()
+            && (1..=CHECKPOINT_BYTES_MAX).contains(&self.bytes.0.len());
+        if !is_valid {
+            return Err(Rejection::InputInvalid);
+        }
+        checkpoints::put(turn.records, self.room, self.after, &self.bytes.0);
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for SaveCheckpoint {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { room, after, bytes } = self;
+        write!(f, "save-checkpoint {room} after={after} bytes={}", bytes.0.len())
+    }
+}
+
+/// Appends an [`Input::Pause`]: a player waits while their node rebuilds the battle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PauseClocks {
+    /// Which room.
+    pub room: RoomId,
+    /// The player who waits.
+    pub seat: Seat,
+    /// Longest duration in milliseconds; 0 ends the pause.
+    pub ms: u32,
+}
+
+impl Rule for PauseClocks {
+    const POSITION: u32 = 50;
+    const KIND: u8 = 51;
+    const LEVEL: u32 = SCRIPTED_LEVEL;
+
+    fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Done, Rejection> {
+        let Self { room: id, seat, ms } = *self;
+        let room = open_battle(machine, id)?;
+        if room.is_left() {
+            return Err(Rejection::BattleOver);
+        }
+        let of_seat = |input: &Input| match *input {
+            Input::Pause { seat: whose, ms } if whose == seat => Some(ms),
+            _ => None,
+        };
+        let earlier: Vec<u32> = room.inputs.iter().filter_map(|it| of_seat(&it.input)).collect();
+        // A pause that has begun can always be ended, once.
+        let is_allowed = match ms {
+            0 => earlier.last().is_some_and(|last| *last > 0),
+            _ => earlier.len() < PAUSES_MAX,
+        };
+        if !is_allowed || !room.setup.pack.is_stored() {
+            return Err(Rejection::InputInvalid);
+        }
+        machine.append(turn, id, Input::Pause { seat, ms })?;
+        Ok(Done)
+    }
+}
+
+impl fmt::Display for PauseClocks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "pause-clocks {} {} {}ms", self.room, self.seat, self.ms)
+    }
+}
