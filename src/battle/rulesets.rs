@@ -8,14 +8,17 @@
 mod file;
 pub(crate) mod folder;
 mod numbers;
+mod settings;
 mod team;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use serde_json::{Value as Json, json};
 use serverv2_machine::{Clocks, Line, Pairing, Window};
 
 pub use self::folder::{Files, RULE_SETS_MAX, paths, read};
+use self::settings::Settings;
 pub use self::team::Complaint;
 use self::team::TeamRules;
 use super::pack::{Pack, PackError};
@@ -47,6 +50,7 @@ pub struct RuleSet {
     line: Line,
     clocks: Clocks,
     team: TeamRules,
+    settings: Settings,
 }
 
 impl RuleSet {
@@ -63,6 +67,11 @@ impl RuleSet {
     /// The clocks of its battles.
     pub fn clocks(&self) -> Clocks {
         self.clocks
+    }
+
+    /// What a studio's rules receive of it: its id and the table `[settings]`.
+    pub fn for_rules(&self) -> Json {
+        json!({"id": self.id(), "settings": self.settings.0})
     }
 
     /// Which ratings meet, if players are paired by rating.

@@ -5,6 +5,7 @@ use serde::Deserialize;
 use serverv2_machine::{Clocks, Line, Pairing, RatingSystem, RuleSetId, Window};
 
 use super::numbers::Whole;
+use super::settings::Settings;
 use super::team::TeamRules;
 use super::{RuleSet, STANDARD};
 use crate::text;
@@ -46,6 +47,8 @@ struct Written {
     pairing: WhoMeetsWhom,
     #[serde(default)]
     team: TeamRules,
+    #[serde(default)]
+    settings: Settings,
 }
 
 fn first_version() -> String {
@@ -216,6 +219,7 @@ pub(super) fn read(text: &str) -> Result<Said, Wrong> {
             },
             clocks: written.clocks.0,
             team: written.team,
+            settings: written.settings,
         },
     })
 }

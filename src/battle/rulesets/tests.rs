@@ -82,6 +82,20 @@ fn the_example_on_the_page_is_a_rule_set() {
 }
 
 #[test]
+fn rules_receive_the_id_and_the_free_settings() {
+    let text =
+        "id = \"cup\"\n[settings]\nrounds = 3\nends = 2027-01-31\nbans = [\"a\"]\nfog.share = 0.5";
+    let own = RuleSets::of_pack(&files(&[("cup.toml", text)])).unwrap();
+    let settings = json!({"rounds": 3, "ends": "2027-01-31", "bans": ["a"], "fog": {"share": 0.5}});
+    assert_eq!(own.of(Some("cup")).for_rules(), json!({"id": "cup", "settings": settings}));
+    assert_eq!(own.of(None).for_rules(), json!({"id": "casual_standard_ruleset", "settings": {}}));
+    for number in ["nan", "[inf]", "9007199254740992"] {
+        let error = refused(&[("cup.toml", &format!("id = \"x\"\n[settings]\nn = {number}"))]);
+        assert!(error.contains("the setting `n`"), "{error}");
+    }
+}
+
+#[test]
 fn a_wrong_file_is_refused_with_line_reason_and_the_word_that_was_meant() {
     for (text, expected) in [
         ("", "1: missing field `id`"),

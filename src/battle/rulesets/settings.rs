@@ -1,0 +1,43 @@
+//! The table `[settings]` of a rule set: free values that the server passes to a studio's rules as JSON.
+
+use serde::Deserialize;
+use serde_json::{Map, Value as Json};
+use toml::{Table, Value as Toml};
+
+/// The largest integer that JavaScript represents exactly.
+const INTEGER_MAX: u64 = (1 << 53) - 1;
+
+/// The table as JSON. The size limit of the file bounds it.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(try_from = "Table")]
+pub(super) struct Settings(pub(super) Map<String, Json>);
+
+impl TryFrom<Table> for Settings {
+    type Error = String;
+
+    fn try_from(table: Table) -> Result<Self, String> {
+        let convert = |(key, value): (String, Toml)| {
+            let value = to_json(&key, value)?;
+            Ok((key, value))
+        };
+        table.into_iter().map(convert).collect::<Result<_, _>>().map(Self)
+    }
+}
+
+/// Dates and times become strings. A number that would change on its way to the rules is refused.
+fn to_json(key: &str, value: Toml) -> Result<Json, String> {
+    Ok(match value {
+        Toml::String(text) => text.into(),
+        Toml::Boolean(flag) => flag.into(),
+        Toml::Datetime(time) => time.to_string().into(),
+        Toml::Integer(number) if number.unsigned_abs() <= INTEGER_MAX => number.into(),
+        Toml::Float(number) if number.is_finite() => number.into(),
+        Toml::Integer(_) | Toml::Float(_) => {
+            return Err(format!("the setting `{key}` is a number that rules can't receive"));
+        }
+        Toml::Array(items) => {
+            items.into_iter().map(|item| to_json(key, item)).collect::<Result<_, _>>()?
+        }
+        Toml::Table(table) => Settings::try_from(table)?.0.into(),
+    })
+}
