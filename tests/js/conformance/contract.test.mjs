@@ -8,6 +8,7 @@ import assert from 'node:assert/strict'
 import { readFile } from 'node:fs/promises'
 import { after, describe, test } from 'node:test'
 
+import { DIFFERENCES } from './support/differences.mjs'
 import { seed } from './support/environment.mjs'
 import { closeAll } from './support/socket.mjs'
 
@@ -60,6 +61,7 @@ const texts = await Promise.all(
   [...SECTIONS, 'restarts'].map(name => readFile(new URL(`sections/${name}.mjs`, import.meta.url), 'utf8')),
 )
 const everything = texts.join()
+const migrate = await readFile(new URL('../../../docs/migrate.md', import.meta.url), 'utf8')
 
 test('10 every row of the checklist has a test', () => {
   const rows = new Set(everything.match(/\(rows? [0-9, ]+\)/g).flatMap(title => title.match(/[0-9]+/g).map(Number)))
@@ -67,15 +69,23 @@ test('10 every row of the checklist has a test', () => {
   assert.deepEqual(missing, [])
 })
 
-test('0.1 every test that docs/migrate.md names is here', async () => {
-  const page = await readFile(new URL('../../../docs/migrate.md', import.meta.url), 'utf8')
+test('0.1 every test that docs/migrate.md names is here', () => {
   // Names begin with the numbers of their paragraphs.
-  const named = [...page.matchAll(/`([0-9][0-9.]*,? [^`\n]+)`/g)].map(([, name]) => name)
+  const named = [...migrate.matchAll(/`([0-9][0-9.]*,? [^`\n]+)`/g)].map(([, name]) => name)
   assert.ok(named.length > 30)
   assert.deepEqual(
     named.filter(name => !everything.includes(name)),
     [],
   )
+})
+
+test('0.1 every difference between the engines is tested, and listed in docs/migrate.md', () => {
+  const [, section] = migrate.match(/^### Differences between the engines\n((?:(?!#).*\n)*)/m) ?? []
+  assert.ok(section, 'docs/migrate.md has a section "Differences between the engines"')
+  for (const [name, title] of Object.entries(DIFFERENCES)) {
+    assert.ok(section.includes(`| ${title} |`), `docs/migrate.md has a row "${title}"`)
+    assert.ok(everything.includes(`differs('${name}')`), `a test depends on ${name}`)
+  }
 })
 
 describe('contract', { concurrency: AT_ONCE[0], timeout: 10 * TIMEOUT_MS }, () => {

@@ -1,5 +1,6 @@
 // Runs the suite: against the server that BASE_URL names, or else against one node and three of the
-// binary in SERVERV2_BIN (NODES=3: only three). A failed run leaves its folder, with all logs, and says where.
+// binary in SERVERV2_BIN, each with the built-in engine and with examples/pets (NODES=3, PACK=pets: only those).
+// A failed run leaves its folder, with all logs, and says where.
 
 import { spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
@@ -22,12 +23,12 @@ async function suite(env) {
   return code === 0
 }
 
-async function against(nodes) {
+async function against(nodes, pack) {
   const binary = process.env.SERVERV2_BIN
   if (!binary) throw new Error('set SERVERV2_BIN to the server binary, or BASE_URL to a running server')
   const folder = await mkdtemp(join(tmpdir(), 'serverv2-conformance-'))
-  const servers = await start({ binary, folder, nodes })
-  const what = `${nodes} node${nodes > 1 ? 's' : ''}`
+  const servers = await start({ binary, folder, nodes, pack })
+  const what = `${nodes} node${nodes > 1 ? 's' : ''}, pack ${pack}`
   console.log(`=== conformance against ${what}: ${servers.env.BASE_URL}`)
   let passed = false
   try {
@@ -47,9 +48,10 @@ if (process.env.BASE_URL) {
   passed = await suite({})
 } else {
   const counts = (process.env.NODES ?? '1,3').split(',').map(Number)
+  const packs = (process.env.PACK || 'builtin,pets').split(',')
   passed = true
   // One after the other: beside each other they would keep players waiting, whose clocks go on.
-  for (const nodes of counts) passed = (await against(nodes)) && passed
+  for (const nodes of counts) for (const pack of packs) passed = (await against(nodes, pack)) && passed
 }
 console.log(`=== conformance ${passed ? 'passed' : 'FAILED'} after ${Math.round((performance.now() - began) / 1000)} s`)
 process.exitCode = passed ? 0 : 1

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { duel, withDuel } from '../support/battle.mjs'
+import { differs } from '../support/differences.mjs'
 import { LONG_LIFE, plain } from '../support/teams.mjs'
 
 const types = choices => choices.map(({ type }) => type)
@@ -70,9 +71,14 @@ export function tests() {
 
   test(
     "5.2 the target of a skill must be there, and may be another than the skill's own",
-    withDuel(async ({ a }) => {
+    withDuel(async ({ a, b }) => {
       const [skill] = await a.available()
-      for (const target of ['self', 'opponent']) await a.submit({ ...skill, target })
+      if (differs('finalChoice')) {
+        await a.submit({ ...skill, target: 'self' })
+        await b.submit({ ...(await b.available())[0], target: 'opponent' })
+      } else {
+        for (const target of ['self', 'opponent']) await a.submit({ ...skill, target })
+      }
     }),
   )
 
@@ -82,7 +88,13 @@ export function tests() {
       const offered = await a.available()
       const [skill] = offered
       const change = offered.find(({ type }) => type === 'switch-pet')
-      for (const choice of [skill, a.surrender, change]) await a.submit(choice)
+      if (differs('finalChoice')) {
+        await a.submit(change)
+        assert.deepEqual(await a.available(), [])
+        await a.fails('submitPlayerSelection', [skill], ...INVALID)
+      } else {
+        for (const choice of [skill, a.surrender, change]) await a.submit(choice)
+      }
       await b.submit((await b.available())[0])
       const { data } = await b.type('PET_SWITCH')
       assert.deepEqual([data.player, data.toPet], [a.id, change.pet])
@@ -125,7 +137,13 @@ export function tests() {
       assert.deepEqual(types(offered), ['do-nothing', 'surrender'])
     } else {
       assert.deepEqual(offered, [])
-      await a.fails('submitPlayerSelection', [a.surrender], ...INVALID)
+      await a.fails('submitPlayerSelection', [{ type: 'do-nothing', player: a.id }], ...INVALID)
+      if (differs('surrenderAnyTime')) {
+        await a.submit(a.surrender)
+        assert.deepEqual((await b.type('BATTLE_END')).data, { winner: b.id, reason: 'surrender' })
+      } else {
+        await a.fails('submitPlayerSelection', [a.surrender], ...INVALID)
+      }
     }
     close()
   })

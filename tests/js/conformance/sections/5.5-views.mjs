@@ -61,9 +61,24 @@ function checkOwn(player) {
   }
 }
 
+/** Pages animate a message from its own delta, so the state after it must show what it says. */
+function checkMoment({ message: { type, data, sequenceId }, state }) {
+  const same = (actual, expected) => assert.deepEqual(actual, expected, `${type}, message ${sequenceId}`)
+  const player = state.players.find(({ id }) => id === data.player)
+  const pet = wanted => state.players.flatMap(({ team }) => team).find(({ id }) => id === wanted)
+  if (type === 'TURN_START') same([state.currentTurn, state.currentPhase], [data.turn, 'EXECUTION_PHASE'])
+  if (type === 'TURN_ACTION') same(state.currentPhase, 'SELECTION_PHASE')
+  if (type === 'FORCED_SWITCH') same(state.currentPhase, 'SWITCH_PHASE')
+  if (type === 'RAGE_CHANGE') same(player.rage, data.after)
+  if (type === 'DAMAGE') same(pet(data.target).currentHp, data.currentHp)
+  if (type === 'PET_SWITCH') same([player.activePet, pet(data.toPet).currentHp], [data.toPet, data.currentHp])
+  if (type === 'SKILL_USE') same(pet(data.user).skills.find(({ id }) => id === data.skill).baseId, data.baseSkill)
+}
+
 /** Goes through a whole battle as one viewer saw it. */
 function checkStory(viewer, other, order) {
   keepsSecrets(viewer, other, order)
+  viewer.story.forEach(checkMoment)
   for (const { state } of viewer.story) checkOwn(state.players.find(({ id }) => id === viewer.id))
 }
 

@@ -7,7 +7,8 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 import { Player, alone, duel, pair, withPlayers } from '../support/battle.mjs'
-import { nodes } from '../support/environment.mjs'
+import { differs } from '../support/differences.mjs'
+import { nodes, without } from '../support/environment.mjs'
 import { COMPETITIVE, Page } from '../support/page.mjs'
 import { complete, fitting } from '../support/teams.mjs'
 
@@ -17,13 +18,13 @@ const run = promisify(execFile)
 const competitor = { kind: Page, rules: COMPETITIVE, team: complete(0) }
 const close = players => players.forEach(player => player.close())
 
-/** Changes of the first pet, with what is said of it. */
+/** Changes of the first pet, a word of the refusal, and whether the check needs the game's data. */
 const PETS = [
-  ['a skill that its species never learns', { skills: ['skill_brook_slap'] }, 'skill_brook_slap'],
-  ['a skill that it learns later', { level: 5, skills: ['skill_hearth_unbound'] }, 'skill_hearth_unbound'],
+  ['a skill that its species never learns', { skills: ['skill_brook_slap'] }, 'skill_brook_slap', true],
+  ['a skill that it learns later', { level: 5, skills: ['skill_hearth_unbound'] }, 'skill_hearth_unbound', true],
   ['more than 252 effort values in one stat', { evs: { hp: 253, atk: 0, def: 0, spa: 0, spd: 0, spe: 0 } }, '253'],
-  ['a gender that its species lacks', { gender: 'NoGender' }, 'NoGender'],
-  ['no gender', { gender: undefined }, 'gender'],
+  ['a gender that its species lacks', { gender: 'NoGender' }, 'NoGender', true],
+  ['no gender', { gender: undefined }, 'gender', true],
 ]
 
 const changed = (team, change) => ({ ...team, team: [{ ...team.team[0], ...change }, ...team.team.slice(1)] })
@@ -92,21 +93,35 @@ export function tests() {
     })
   }
 
-  for (const [what, change, says] of PETS) {
+  for (const [what, change, says, needsData] of PETS) {
     test(
       `5.1 newer clients may not have ${what}; those of June 2025 may`,
       withPlayers(
         1,
         async page => {
           const team = changed(page.team, change)
-          await refuses(page, team, says)
+          // examples/pets checks these in the competitive rule set only: see the next test.
+          const isAccepted = needsData && differs('sameTeamCheck')
+          if (!isAccepted) await refuses(page, team, says)
           await alone(page.among, async () => {
+            if (isAccepted) {
+              const payload = { playerSchema: team, ruleSetId: page.rules }
+              assert.deepEqual(await page.ok('joinMatchmaking', payload), { status: 'QUEUED' })
+            }
             assert.deepEqual(await page.ok('joinMatchmaking', team), { status: 'QUEUED' })
             await page.ok('cancelMatchmaking')
           })
         },
         { kind: Page },
       ),
+    )
+  }
+
+  // A competitive pet of a low level is refused for its level already.
+  for (const [what, change, says] of PETS.filter(([, { level }]) => !level)) {
+    test(
+      `5.1 competitive teams may not have ${what}`,
+      withPlayers(1, page => refuses(page, changed(page.team, change), says), competitor),
     )
   }
 
@@ -136,6 +151,17 @@ export function tests() {
       await page.ok('cancelMatchmaking')
     })
     page.close()
+  })
+
+  test('4.4 scripted rules get the settings of the rule set at the start', { skip: without.pets }, async () => {
+    const { a, close } = await duel({ a: competitor, b: { ...competitor, team: complete(2) } })
+    const { players } = await a.ok('getState')
+    assert.deepEqual(
+      players.map(({ rage }) => rage),
+      [50, 50],
+      'starting_rage in examples/pets/rulesets/competitive.toml',
+    )
+    close()
   })
 
   test('10.1 clients of both generations play one battle to its end (row 31)', async () => {

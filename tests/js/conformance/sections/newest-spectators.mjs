@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { duel } from '../support/battle.mjs'
+import { differs } from '../support/differences.mjs'
 import { Page } from '../support/page.mjs'
 import { NOBODY } from '../support/players.mjs'
 import { gathered } from '../support/rooms.mjs'
@@ -71,16 +72,22 @@ export function tests() {
     const { ann, bob, watchers, close } = await gathered({ watching: 2 })
     await ann.starts()
     await Promise.all([ann, bob, ...watchers].map(page => page.follows()))
+    const orders = [await order(ann), await order(bob)]
     await Promise.all([ann.play(), bob.play()])
     for (const watcher of watchers) {
       await watcher.connection.push('battleEvent', isFirst)
       const end = await watcher.type('BATTLE_END')
+      assert.equal(end.sequenceId, watcher.sequence)
+      if (differs('spectatorView')) {
+        keepsSecrets(watcher, ann, orders[0])
+        keepsSecrets(watcher, bob, orders[1])
+        continue
+      }
       for (const { text } of watcher.story) assert.ok(!text.includes('"isUnknown":true'))
       for (const player of [ann, bob]) {
         const own = ({ state }) => state.players.find(({ id }) => id === player.id)
         assert.deepEqual(own(watcher), own(player), 'as its player sees it')
       }
-      assert.equal(end.sequenceId, watcher.sequence)
     }
     close()
   })

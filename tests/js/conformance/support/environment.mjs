@@ -25,6 +25,10 @@ export const quickAlone = env.QUICK_CLUSTER === 'off'
 /** Process ids of the nodes, in their order; whoever owns them starts a node again that ends. */
 export const processes = list(env.NODE_PIDS).map(Number)
 
+/** The active pack: `builtin`, or `pets` for the rules in examples/pets. */
+export const pack = env.PACK || 'builtin'
+if (!['builtin', 'pets'].includes(pack)) throw new Error(`PACK must be builtin or pets, not ${pack}`)
+
 export const jwtSecret = env.JWT_SECRET
 /** Answers `GET <url>/<address>` with the mails to that address, as JSON. */
 export const mailbox = list(env.MAILBOX_URL)[0]
@@ -79,6 +83,7 @@ export const without = {
       'this server has no rate limits: RATE_LIMIT_AUTH or RATE_LIMIT_EMAIL is 0'),
   apiDocs: !apiDocs && 'this server has no API documentation: set API_DOCS=on where there is',
   mailbox: !mailbox && 'reads a code in a mailbox: set MAILBOX_URL',
+  pets: pack !== 'pets' && 'is about scripted rules: activate examples/pets, and set PACK=pets',
   quick: quickNodes.length === 0 && 'waits for clocks to run out: set QUICK_URL to nodes with short ones',
   quickAlone: !quickAlone && 'is about CLUSTER_ENABLED=false: set QUICK_URL to such a node, and QUICK_CLUSTER=off',
   quickGrace:

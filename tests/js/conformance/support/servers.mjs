@@ -11,6 +11,7 @@ const START_DEADLINE_MS = 30_000
 const STOP_DEADLINE_MS = 10_000
 const RELAY = fileURLToPath(new URL('../../../py/relay.py', import.meta.url))
 const PYTHON = fileURLToPath(new URL('../../../py/.venv/bin/python', import.meta.url))
+const PETS = fileURLToPath(new URL('../../../../examples/pets', import.meta.url))
 
 const SECRETS = { JWT_SECRET: 'a secret for tokens of conformance', CLUSTER_SECRET: 'a secret between the nodes' }
 const ADMIN_EMAIL = 'boss@conformance.example'
@@ -18,7 +19,7 @@ const ADMIN_EMAIL = 'boss@conformance.example'
 const QUICK = { TURN_TIME_LIMIT: '2', TOTAL_TIME_LIMIT: '5' }
 
 /** Starts the servers of one run, and gives what ends them and what to tell the tests. */
-export async function start({ binary, folder, nodes }) {
+export async function start({ binary, folder, nodes, pack }) {
   const children = []
   const stop = () => Promise.all(children.map(child => child.stop()))
   try {
@@ -36,11 +37,12 @@ export async function start({ binary, folder, nodes }) {
     const alone = nodes === 1
     const quickEnv = { ...SECRETS, ...QUICK, DISCONNECT_GRACE_PERIOD_TTL: grace, CLUSTER_ENABLED: String(!alone) }
     const [main, quick] = await Promise.all([
-      startServer(children, { binary, folder, nodes, name: 'main', env }),
-      startServer(children, { binary, folder, nodes, name: 'quick', env: quickEnv }),
+      startServer(children, { binary, folder, nodes, pack, name: 'main', env }),
+      startServer(children, { binary, folder, nodes, pack, name: 'quick', env: quickEnv }),
     ])
     const told = {
       BASE_URL: main.nodes.map(({ http }) => http).join(),
+      PACK: pack,
       NODE_PIDS: nodes > 1 ? main.nodes.map(({ pid }) => pid).join() : '',
       QUICK_URL: quick.nodes.map(({ http }) => http).join(),
       QUICK_GRACE: grace,
@@ -61,9 +63,10 @@ export async function start({ binary, folder, nodes }) {
 }
 
 /** `serverv2 dev`, with all nodes in processes of their own. */
-async function startServer(children, { binary, folder, nodes, name, env }) {
+async function startServer(children, { binary, folder, nodes, pack, name, env }) {
   const args = ['dev', '--port', '0', '--data-dir', `${folder}/${name}`]
   if (nodes > 1) args.push('--nodes', String(nodes))
+  if (pack === 'pets') args.push('--packs-dir', PETS)
   const child = new Child(name, binary, args, env, `${folder}/${name}.log`)
   children.push(child)
   const ready = JSON.parse(await child.line('READY '))
