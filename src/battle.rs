@@ -18,6 +18,7 @@ pub mod message;
 pub mod pack;
 #[cfg(test)]
 mod patch;
+pub mod recording;
 pub mod replica;
 pub mod rulesets;
 pub mod schema;

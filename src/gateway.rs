@@ -165,7 +165,7 @@ impl Gateway {
         let Door { tokens, records, blacklist, codes } = door;
         let runtime = tokio::runtime::Handle::current();
         let together: Together = Arc::new(move |say| line::together(&runtime, say));
-        let host = Arc::new(BattleHost::start(cluster, &engines, &together)?);
+        let host = Arc::new(BattleHost::start(cluster, &engines, &reports.recordings, &together)?);
         let (sessions, acks) = (Arc::<LocalSessions>::default(), Arc::<Acks>::default());
         let (delivered_sender, delivered) = watch::channel(0);
         let counters = Arc::<Counters>::default();

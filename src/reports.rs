@@ -35,6 +35,7 @@ use serverv2_machine::{
 use serverv2_raft::{Cluster, seldom};
 
 use crate::battle::engines::Engines;
+use crate::battle::recording::Recordings;
 use crate::records::Database;
 
 use postgres::PostgresReports;
@@ -43,10 +44,10 @@ pub(crate) use keeper::{SWEEP_PACE, keep, tell_whether_wanted};
 pub(crate) use names::LocalNames;
 pub(crate) use queries::{
     End, FoundPlayer, Metadata, Page, PlayerReport, RENDER_PATIENCE, RENDER_POLL, Report, Reports,
-    Side, reason_name, rules_failed,
+    Side, end_reason, rules_failed,
 };
 pub(crate) use ratings::{Placed, Rated, RatingStatistics, Ratings};
-pub(crate) use rendering::{RECORD_KEY, ReportBody, watch};
+pub(crate) use rendering::{Played, ReportBody, watch};
 
 /// What this process does for reports, and has done.
 pub(crate) struct LocalReports {
@@ -59,6 +60,8 @@ pub(crate) struct LocalReports {
     pub(crate) kept: Arc<dyn Reports>,
     /// The same, if it is a database.
     pub(crate) database: Option<Arc<PostgresReports>>,
+    /// Battles that were recorded while they were played.
+    pub(crate) recordings: Arc<Recordings>,
     /// What became of them.
     pub(crate) counters: Arc<ReportCounters>,
     /// What players' battles say of their strength.
@@ -113,7 +116,15 @@ impl LocalReports {
         // What finds no place is found by looking.
         let (orders, ordered) = sync_channel(PENDING_REPORTS_MAX as usize);
         let counters = Arc::<ReportCounters>::default();
-        renderer::start(cluster, engines, ordered, counters.clone(), database.clone())?;
+        let recordings = Arc::<Recordings>::default();
+        renderer::start(
+            cluster,
+            engines,
+            ordered,
+            recordings.clone(),
+            counters.clone(),
+            database.clone(),
+        )?;
         let names = Arc::new(LocalNames::new(cluster.clone()));
         let embedded =
             || embedded::EmbeddedReports { cluster: cluster.clone(), names: names.clone() };
@@ -127,7 +138,17 @@ impl LocalReports {
         }
         let ratings = Ratings::new(cluster.clone(), database.clone());
         let cluster = cluster.clone();
-        Ok(Arc::new(Self { cluster, orders, openings, names, kept, database, counters, ratings }))
+        Ok(Arc::new(Self {
+            cluster,
+            orders,
+            openings,
+            names,
+            kept,
+            database,
+            recordings,
+            counters,
+            ratings,
+        }))
     }
 
     /// A battle has begun whose home is this node, or has come here.

@@ -29,8 +29,8 @@ use self::random::Stream;
 use self::state::Side;
 use super::clocks::Clocks;
 use super::engine::{
-    AnimationRequest, AnimationStart, Battle, BattleEngine, Call, ClockSnapshot, Progress,
-    Selection, SetupError, Sink, Verdict, Viewer, Visible,
+    AnimationRequest, AnimationStart, Battle, BattleEngine, Call, ClockSnapshot, DISCONNECT,
+    Progress, Selection, SetupError, Sink, TrueEnd, Verdict, Viewer, Visible,
 };
 use super::pack::Pack;
 use super::rulesets::{Complaint, RuleSet, RuleSets};
@@ -261,6 +261,7 @@ impl Battle for BuiltinBattle {
             self.clocks.settle(call.now);
             let mut step = self.step(call, sink);
             let winner = Some(seat.opponent());
+            step.sink.ending(TrueEnd { reason: DISCONNECT, fixed_words: true });
             self.end(Outcome { winner, reason: EndReason::Surrender }, &mut step);
         }
         self.progress()

@@ -7,6 +7,7 @@
 //! Animations are a client's claim, so what they can stop is bounded: few at a time, a number per
 //! turn and player, and a sum of stopped time per turn. Beyond that, no further one is begun.
 
+use serde::{Deserialize, Serialize};
 use serverv2_machine::{Clocks as Limits, LogTime, NanoId, PlayerId, Seat, WallTime};
 
 use super::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
@@ -25,7 +26,7 @@ const UNLIMITED_MS: i64 = 9_007_199_254_740_991;
 /// By how much a clock may differ from what its client shows, seconds: nobody sees less than that.
 const UNSEEN_S: f64 = 0.1;
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::battle) struct Clocks {
     limits: Limits,
     /// The moment for which everything below is right.
@@ -40,7 +41,7 @@ pub(in crate::battle) struct Clocks {
     paused_ms: u64,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct SeatClock {
     phase: TimerPhase,
     /// Below 0 it says how long ago it ran out; shown as 0.
@@ -48,7 +49,7 @@ struct SeatClock {
     total_ms: i64,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Animation {
     id: NanoId,
     ends: LogTime,
@@ -170,6 +171,15 @@ impl Clocks {
         let ends = self.settled.plus_ms(longest_ms.min(left_ms));
         self.animations.push(Animation { id, ends });
         true
+    }
+
+    /// Stops the clocks like an animation with this id, without the limits on clients' animations; 0 ends it. Settle first.
+    pub(in crate::battle) fn pause(&mut self, id: NanoId, ms: u32) {
+        if ms == 0 {
+            return self.end_animation(id);
+        }
+        self.animations.retain(|animation| animation.id != id);
+        self.animations.push(Animation { id, ends: self.settled.plus_ms(ms.into()) });
     }
 
     /// Ends an animation; an unknown one is ignored. Settle first.

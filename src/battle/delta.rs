@@ -50,6 +50,7 @@ impl<'a> Delta<'a> {
         match (old, new) {
             (Some(View::Pets(old)), View::Pets(new)) => Self::between(Some(old), new),
             (_, View::Pets(new)) => Self::between(None, new),
+            (Some(View::Own(old)), View::Own(new)) if Arc::ptr_eq(&old.state, &new.state) => None,
             (Some(View::Own(old)), View::Own(new)) => {
                 json::Delta::between(Some(&old.state), &new.state).map(Self::Own)
             }

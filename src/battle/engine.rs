@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
+use serde_json::value::RawValue;
 use serverv2_machine::{
     BattleSetup, Clocks, EndReason, LeaveReason, LogTime, Outcome, PlayerId, Seat, WallTime,
 };
@@ -114,6 +115,8 @@ pub enum Verdict {
     UnknownSkill,
     /// No pet of this battle has that id.
     UnknownPet,
+    /// The payload has the shape of no choice.
+    Malformed,
 }
 
 /// What the battle waits for after a call.
@@ -144,10 +147,25 @@ pub trait Visible {
     fn look(&self, viewer: Viewer) -> View;
 }
 
+/// End reason: the loser disconnected and did not return.
+pub const DISCONNECT: &str = "disconnect";
+
+/// Why the server ends a battle.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct TrueEnd {
+    /// `surrender`, `total_time_timeout` or [`DISCONNECT`].
+    pub reason: &'static str,
+    /// Whether the battle's clients accept only the contract's words in `data.reason`.
+    pub fixed_words: bool,
+}
+
 /// Takes each message of a call together with the state at that very moment (contract 5.6).
 pub trait Sink {
     /// One message; `state` is what its delta leads to.
     fn message(&mut self, message: Message, state: &dyn Visible);
+
+    /// The battle is about to end for a reason that its `BATTLE_END` may not name.
+    fn ending(&mut self, _end: TrueEnd) {}
 
     /// Who may look at the state that comes with a message.
     fn viewers(&self) -> Vec<Viewer> {
@@ -362,6 +380,43 @@ pub trait Battle: Visible + Send {
     /// How many times as long as usual a studio's own rules may compute: where another node's verdict counts, this one
     /// must not be the stricter.
     fn be_patient(&mut self, _times: u32) {}
+
+    /// Sets the battle's rule set, before the first input.
+    fn set_rule_set(&mut self, _rule_set: &RuleSet) {}
+
+    /// The choice to put into the Raft log for a client's choice, or why it is refused.
+    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+        match self.check(seat, &selection) {
+            Verdict::Accepted => Ok(selection),
+            refused => Err(refused),
+        }
+    }
+
+    /// Stops the clocks for up to `ms` while this player waits for a rebuild; 0 ends the pause. Only scripted battles get it.
+    fn pause(&mut self, _seat: Seat, _ms: u32, _call: Call) {}
+
+    /// The rules' own word for an end by [`EndReason::Rules`].
+    fn own_end_reason(&self) -> Option<&str> {
+        None
+    }
+
+    /// The battle's state, if it can be saved now and enough has been computed since the last time.
+    fn save_if_due(&mut self) -> Option<Box<RawValue>> {
+        None
+    }
+
+    /// Continues from what [`Battle::save_if_due`] gave, before the first input. After an error the battle is unusable.
+    fn load(&mut self, _saved: &RawValue) -> Result<(), String> {
+        Err("this engine has no checkpoints".to_owned())
+    }
+
+    /// Whether the rules' process is gone, so that the next call would first replay the battle in another one.
+    fn is_cold(&self) -> bool {
+        false
+    }
+
+    /// Does that replay.
+    fn warm_up(&mut self) {}
 }
 
 /// The contract's name of an end (contract 5.6 `BATTLE_END`).

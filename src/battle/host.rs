@@ -10,7 +10,10 @@
 //! one comes. So a node keeps at most one for each room of the cluster, of which there are at most
 //! [`ROOMS_MAX`](serverv2_machine::limits::ROOMS_MAX): there is no bound of its own, since a node that
 //! refused a battle to a socket would stick it. One that fails or differs is repaired (`host/repair.rs`).
+//! Replays run beside the workers (`host/background.rs`).
 
+mod background;
+mod due;
 mod failed;
 mod farewell;
 mod mailbox;
@@ -30,10 +33,11 @@ use self::mailbox::{LETTERS_MAX, Mailbox};
 use self::repair::Faults;
 use self::worker::Worker;
 use super::engines::Engines;
+use super::recording::Recordings;
 use super::replica::{OnInput, Replica};
 
 pub use self::mailbox::{Cause, Ending, Opening, Watcher};
-pub use self::repair::Statement;
+pub use self::room::Statement;
 pub use super::replica::Audience;
 
 /// Does something by which sockets are told several things, and hands these over at once.
@@ -55,6 +59,7 @@ impl BattleHost {
     pub fn start(
         cluster: &Cluster,
         engines: &Engines,
+        recordings: &Arc<Recordings>,
         together: &Together,
     ) -> std::io::Result<Self> {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -65,7 +70,8 @@ impl BattleHost {
                 let replicas = Arc::<AtomicUsize>::default();
                 let (mail, count) = (mailbox.clone(), replicas.clone());
                 let (together, faults) = (together.clone(), faults.clone());
-                let worker = Worker::new(cluster, engines, mail, count, faults, together);
+                let worker =
+                    Worker::new(cluster, engines, recordings, mail, count, faults, together);
                 std::thread::Builder::new()
                     .name(format!("battles-{number}"))
                     .spawn(move || worker.run())?;
@@ -130,6 +136,11 @@ impl BattleHost {
     /// Runs on the room's worker once its sockets have heard everything ordered before.
     pub fn after(&self, room: RoomId, sequel: impl FnOnce() + Send + 'static) {
         self.mailbox(room).write(room, |letter| letter.sequels.push(Box::new(sequel)));
+    }
+
+    /// Whether a room is being replayed; its orders wait until that is over.
+    pub fn is_replaying(&self, room: RoomId) -> bool {
+        self.mailbox(room).holds(room)
     }
 
     /// Compares all replicas with the replicated state: after a gap in the effect feed.

@@ -30,13 +30,15 @@ pub struct Message {
     pub event: What,
     /// Who may know.
     pub audience: Audience,
+    /// The true reason of a `BATTLE_END` whose data names another one. Not part of the digest.
+    pub end_reason: Option<&'static str>,
 }
 
 impl Message {
     /// One of the built-in rules, which tell everybody everything.
     pub fn to_all(sequence_id: u64, battle_id: NanoId, event: Event) -> Self {
         let (event, audience) = (What::Pets(event), Audience::default());
-        Self { sequence_id, battle_id, event, audience }
+        Self { sequence_id, battle_id, event, audience, end_reason: None }
     }
 
     /// The message as one who hears everything gets it; serialize the result.
@@ -63,12 +65,14 @@ pub struct OnWire<'a> {
 
 impl Serialize for OnWire<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let mut object =
-            serializer.serialize_struct("Message", 4 + usize::from(self.delta.is_some()))?;
+        let mut object = serializer.serialize_struct("Message", 4)?;
         object.serialize_field("type", self.message.event.name())?;
         object.serialize_field("sequenceId", &self.sequence_id)?;
         object.serialize_field("battleId", &self.message.battle_id)?;
         object.serialize_field("data", &self.message.event)?;
+        if let Some(reason) = self.message.end_reason {
+            object.serialize_field("endReason", reason)?;
+        }
         if let Some(delta) = self.delta {
             object.serialize_field("stateDelta", delta)?;
         }

@@ -5,13 +5,16 @@
 //! inputs send equal messages. What it *proposes* (time passed, the battle is over) applies only if no
 //! other input came in between, so proposing twice does no harm.
 
+mod checkpoint;
 mod stage;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use serverv2_machine::{
-    BattleSetup, Digest, Input, LogTime, NumberedInput, Outcome, RoomId, Seat, SocketId, WallTime,
+    BattleSetup, Digest, Input, LogTime, NumberedInput, Outcome, RoomId, RuleSetId, Seat, SocketId,
+    WallTime,
 };
 
 use self::stage::Stage;
@@ -26,6 +29,9 @@ use super::view::View;
 /// battle; beyond it the gateway refuses them, so that nobody can exhaust
 /// [`serverv2_machine::limits::INPUTS_MAX`] to escape a defeat.
 pub const SEAT_OPTIONAL_INPUTS_MAX: u32 = 1_500;
+
+/// Multiplies the rules' CPU limit in a replay: these inputs passed the limit once, and a slower node must not fail them.
+pub const REPLAY_CPU_FACTOR: u32 = 10;
 
 /// After so many inputs each replica remembers the digest of all events so far, for others to compare.
 pub const DIGEST_EVERY: u32 = 16;
@@ -49,7 +55,7 @@ pub trait Audience: Send + Sync {
 }
 
 /// What an input came to here.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InputResult {
     /// Marked ready.
     Ready,
@@ -89,9 +95,11 @@ impl Replica {
     pub fn new(
         room: RoomId,
         setup: Arc<BattleSetup>,
+        rule_set: Option<&RuleSetId>,
         engine: &dyn BattleEngine,
     ) -> Result<Self, SetupError> {
-        let battle = engine.init(&setup)?;
+        let mut battle = engine.init(&setup)?;
+        battle.set_rule_set(engine.rule_sets().of(rule_set.map(RuleSetId::as_str)));
         let progress = battle.progress();
         Ok(Self {
             room,
@@ -113,9 +121,22 @@ impl Replica {
         self.observe_as(Viewer::Observer, tell);
     }
 
-    /// The same through other eyes.
+    /// Lets a viewer watch from the current state on.
     pub fn observe_as(&mut self, viewer: Viewer, tell: OnMessage) {
-        self.stage.observe(viewer, tell);
+        self.stage.observe(viewer, tell, self.battle.as_ref());
+    }
+
+    /// Removes the observer.
+    pub fn stop_observing(&mut self) {
+        self.stage.stop_observing();
+    }
+
+    /// See [`Battle::warm_up`].
+    pub fn warm_up(&mut self) {
+        self.battle.warm_up();
+        if !self.broken {
+            self.progress = self.battle.progress();
+        }
     }
 
     /// The room it belongs to.
@@ -240,7 +261,10 @@ impl Replica {
                 self.battle.leave(*seat, *reason, call, stage);
                 InputResult::Done
             }
-            Input::Pause { .. } => InputResult::Done,
+            Input::Pause { seat, ms } => {
+                self.battle.pause(*seat, *ms, call);
+                InputResult::Done
+            }
             Input::Tick => {
                 self.battle.tick(call, stage);
                 InputResult::Done
@@ -267,10 +291,9 @@ impl Replica {
         if self.stage.is_watched_by(seat, audience.id()) {
             return;
         }
-        let view = self.battle.look(Viewer::Player(seat));
         let returned = returned.map(|(now, wall)| (now, self.battle.clocks(now, wall)));
         let last = self.last_input();
-        self.stage.attach((self.room, seat), audience, view, last, returned);
+        self.stage.attach((self.room, seat), audience, self.battle.as_ref(), last, returned);
     }
 
     /// The page of this socket has been loaded, perhaps anew: it plays what follows, and shows no clocks yet.

@@ -147,7 +147,7 @@ pub(crate) fn battle_message() -> Value {
     let data = serde_json::to_value(Event::schema()).unwrap_or_default();
     let variants = data["oneOf"].as_array().into_iter().flatten();
     let one = |data: &Value| {
-        json!({
+        let mut message = json!({
             "title": data["title"],
             "description": data["description"],
             "type": "object",
@@ -159,7 +159,14 @@ pub(crate) fn battle_message() -> Value {
                 "data": data,
                 "stateDelta": {"$ref": "#/components/schemas/StateDelta"},
             },
-        })
+        });
+        if data["title"] == "BATTLE_END" {
+            let description =
+                "The true reason where `data.reason` only has the nearest word: `disconnect`.";
+            message["properties"]["endReason"] =
+                json!({"type": "string", "description": description});
+        }
+        message
     };
     json!({"oneOf": variants.map(one).collect::<Vec<_>>()})
 }

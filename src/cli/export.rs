@@ -7,8 +7,8 @@ use hyper::Method;
 use serde_json::Value as Json;
 
 use super::operate::Target;
+use crate::battle::recording::RECORD_KEY;
 use crate::control::client::ControlError;
-use crate::reports::RECORD_KEY;
 use crate::system::output::say;
 
 const OUTPUT: &str = "OUTPUT";

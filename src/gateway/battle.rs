@@ -23,7 +23,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::dispatcher::Failure;
-use super::{ANSWER_TIMEOUT, Asked, Gateway, OnAnswer};
+use super::{ANSWER_PATIENCE, ANSWER_TIMEOUT, Asked, Gateway, OnAnswer};
 use crate::battle::engine::{AnimationStart, Selection, TimerConfig, TimerState, Verdict, Viewer};
 use crate::battle::host::BattleHost;
 use crate::battle::replica::{InputResult, Replica};
@@ -43,6 +43,21 @@ struct StartAnimation {
 
 /// Pause between two looks for the replica of a battle that lives.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
+
+/// How long a question waits for a battle that is being replayed. The player's clock is paused meanwhile.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
+
+impl Asked {
+    /// Waits for a replica's answer. If that used up the time to commit, as a replay can, the time starts again.
+    async fn after<T>(&mut self, answer: impl Future<Output = T>) -> T {
+        let had_time = Instant::now() < self.deadline;
+        let answer = answer.await;
+        if had_time && Instant::now() >= self.deadline {
+            self.deadline = Instant::now() + ANSWER_PATIENCE;
+        }
+        answer
+    }
+}
 
 /// A battle's worker did not come to it in time, or has no replica of it yet.
 struct Busy;
@@ -88,11 +103,12 @@ impl Gateway {
         found.value
     }
 
-    pub(super) async fn ready(&self, asked: Asked) {
+    pub(super) async fn ready(&self, mut asked: Asked) {
         let Some((room, seat)) = self.room_of(&asked.socket) else {
             return self.refuse(asked, Refusal::new("ROOM_NOT_FOUND", "BATTLE_NOT_FOUND")).await;
         };
-        match self.look(room, soon(), move |replica| Some(replica?.is_ready(seat))).await {
+        let is_ready = self.look(room, soon(), move |replica| Some(replica?.is_ready(seat)));
+        match asked.after(is_ready).await {
             Ok(Some(true)) => {
                 asked.responder.success(Status::READY);
                 let (page, cluster) = (asked.socket, self.cluster.clone());
@@ -108,7 +124,7 @@ impl Gateway {
         }
     }
 
-    pub(super) async fn submit_selection(&self, asked: Asked) {
+    pub(super) async fn submit_selection(&self, mut asked: Asked) {
         let event = asked.responder.event();
         let refused = |details: &str| Refusal::new(event.error_code(), details);
         let Some((room, seat)) = self.room_of(&asked.socket) else {
@@ -122,22 +138,22 @@ impl Gateway {
         let Ok(selection) = selection else {
             return asked.responder.error("INVALID_SELECTION_DATA");
         };
-        let text: Arc<str> = selection.to_log().into();
-        let verdict = self.look(room, soon(), move |replica| {
+        let resolved = self.look(room, soon(), move |replica| {
             let replica = replica?;
             let awaited = replica.progress().pending.contains(&seat);
-            let verdict = replica.battle().check(seat, &selection);
             // A choice that replaces a stored one is a luxury.
-            let may_be_made = awaited || replica.admits_optional(seat);
-            Some(if may_be_made { verdict } else { Verdict::NotLegal })
+            Some(match awaited || replica.admits_optional(seat) {
+                true => replica.battle().resolve(seat, selection),
+                false => Err(Verdict::NotLegal),
+            })
         });
-        match verdict.await {
+        match asked.after(resolved).await {
             Err(Busy) => self.refuse(asked, event.unavailable()).await,
             Ok(None) => self.refuse(asked, refused(TOO_LATE)).await,
-            Ok(Some(Verdict::Accepted)) => {
-                self.input(asked, room, Input::Select(seat, text)).await;
+            Ok(Some(Ok(selection))) => {
+                self.input(asked, room, Input::Select(seat, selection.to_log().into())).await;
             }
-            Ok(Some(verdict)) => self.refuse(asked, refused(verdict_details(verdict))).await,
+            Ok(Some(Err(verdict))) => self.refuse(asked, refused(verdict_details(verdict))).await,
         }
     }
 
@@ -213,18 +229,30 @@ impl Gateway {
     }
 
     /// Asks a replica on its worker, in its place among the battle's messages; nobody, if the battle is over and there is
-    /// none. While the battle lives there will be one here in a moment: then it is asked again, until this time.
+    /// none. While the battle lives there will be one here in a moment: then it is asked again, until this time. A replay of
+    /// the battle extends the time.
     async fn look<T: Send + 'static>(
         &self,
         room: RoomId,
-        until: Instant,
+        mut until: Instant,
         mut ask: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
     ) -> Result<T, Busy> {
+        let last = until + REPLAY_TIMEOUT;
         loop {
-            let (reply, replied) = oneshot::channel();
+            let (reply, mut replied) = oneshot::channel();
             let question = Question { ask: Some(ask), reply: Some(reply) };
             self.host.visit(room, move |replica| question.put(replica));
-            match timeout_at(until, replied).await {
+            let replied = loop {
+                let replied =
+                    timeout_at(until.min(Instant::now() + LOOK_AGAIN), &mut replied).await;
+                if replied.is_err() && self.host.is_replaying(room) {
+                    until = until.max(soon()).min(last);
+                }
+                if replied.is_ok() || Instant::now() >= until {
+                    break replied;
+                }
+            };
+            match replied {
                 Ok(Ok(Ok(answer))) => return Ok(answer),
                 Ok(Ok(Err(back))) => ask = back,
                 // What the worker has, it does when it comes.
@@ -342,6 +370,7 @@ fn verdict_details(verdict: Verdict) -> &'static str {
         Verdict::NotLegal => "INVALID_SELECTION",
         Verdict::UnknownSkill => "Unknown skill",
         Verdict::UnknownPet => "Unknown pet",
+        Verdict::Malformed => "INVALID_SELECTION_DATA",
     }
 }
 

@@ -93,7 +93,9 @@ fn alone(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> Sockets {
 fn of_a_player(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::TicketAdded { .. } => Some("applied: queued"),
-        Effect::InputAppended { input, .. } if !matches!(input.input, Input::Tick) => {
+        Effect::InputAppended { input, .. }
+            if !matches!(input.input, Input::Tick | Input::Pause { .. }) =>
+        {
             Some("applied: input")
         }
         _ => None,

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde_json::value::{RawValue, to_raw_value};
-use serverv2_machine::{BattleSetup, NumberedInput, RoomId, SocketId};
+use serverv2_machine::{Checkpoint, NumberedInput, RoomId, SocketId};
 use serverv2_raft::Cluster;
 use tokio::sync::oneshot;
 use tracing::{debug, error};
@@ -33,6 +33,8 @@ pub(crate) const GALLERIES_MAX: usize = 200;
 pub(crate) const SPECTATORS_MAX: usize = 200;
 /// How often it is looked what has happened.
 const STEP: Duration = Duration::from_millis(50);
+/// How long one gallery replays before the others get their turn.
+const SLICE: Duration = Duration::from_millis(20);
 
 /// How a battle is seen.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -152,7 +154,9 @@ impl Keeper {
     fn run(mut self, wishes: &Receiver<Wish>) {
         let mut stepped = Instant::now();
         loop {
+            let is_behind = self.galleries.values().any(|gallery| gallery.is_behind);
             let wish = match self.galleries.is_empty() {
+                false if is_behind => wishes.recv_timeout(Duration::ZERO),
                 true => wishes.recv().map_err(|_| RecvTimeoutError::Disconnected),
                 false => wishes.recv_timeout(STEP.saturating_sub(stepped.elapsed())),
             };
@@ -180,13 +184,9 @@ impl Keeper {
     fn fulfil(&mut self, wish: Wish) {
         match wish {
             Wish::Watch { room, sight, socket, anew, told } => {
-                let is_in =
-                    survives(|| self.let_in(room, sight, socket, anew)).unwrap_or_else(|| {
-                        self.galleries.remove(&room).into_iter().for_each(|mut it| it.close(room));
-                        false
-                    });
-                // The asker may have gone.
-                let _ = told.send(is_in);
+                if survives(|| self.let_in(room, sight, socket, anew, told)).is_none() {
+                    self.galleries.remove(&room).into_iter().for_each(|mut it| it.close(room));
+                }
             }
             Wish::Leave(socket) => {
                 self.galleries.values_mut().for_each(|gallery| gallery.leave(&socket));
@@ -208,32 +208,32 @@ impl Keeper {
         }
     }
 
-    fn let_in(&mut self, room: RoomId, sight: Sight, socket: Arc<LocalSocket>, anew: bool) -> bool {
+    /// Dropping `told` refuses the spectator.
+    fn let_in(
+        &mut self,
+        room: RoomId,
+        sight: Sight,
+        socket: Arc<LocalSocket>,
+        anew: bool,
+        told: Told,
+    ) {
         let watches =
             self.galleries.get(&room).is_some_and(|gallery| gallery.is_watched_by(socket.id()));
         if watches && !anew {
-            return true;
+            let _ = told.send(true);
+            return;
         }
         // Who watches one battle watches no other.
         self.galleries.values_mut().for_each(|gallery| gallery.leave(socket.id()));
-        if !self.galleries.contains_key(&room) {
-            if self.galleries.len() >= GALLERIES_MAX {
-                return false;
-            }
-            let setup = self.cluster.read(|machine, _| Some(machine.room(room)?.setup.clone()));
-            let Some(setup) = setup.value else { return false };
-            let Some(gallery) = Gallery::open(&self.engines, room, &setup, sight) else {
-                return false;
-            };
-            self.galleries.insert(room, gallery);
+        if !self.galleries.contains_key(&room) && self.galleries.len() < GALLERIES_MAX {
+            let opened = Gallery::open(&self.cluster, &self.engines, room, sight);
+            self.galleries.extend(opened.map(|gallery| (room, gallery)));
         }
-        let Some(gallery) = self.galleries.get_mut(&room) else { return false };
-        if gallery.spectators.len() >= SPECTATORS_MAX {
-            return false;
+        let Some(gallery) = self.galleries.get_mut(&room) else { return };
+        if gallery.spectators.len() + gallery.arriving.len() < SPECTATORS_MAX {
+            gallery.arriving.push((socket, told));
+            gallery.catch_up(&self.cluster, room);
         }
-        gallery.catch_up(&self.cluster, room);
-        gallery.welcome(socket);
-        true
     }
 }
 
@@ -250,6 +250,10 @@ struct Gallery {
     over: bool,
     farewell: Farewell,
     spectators: Vec<Arc<LocalSocket>>,
+    /// Spectators who wait until the replica has caught up.
+    arriving: Vec<(Arc<LocalSocket>, Told)>,
+    /// Inputs are due that did not fit into the last slice.
+    is_behind: bool,
 }
 
 /// The first thing that a spectator hears.
@@ -260,23 +264,40 @@ struct Whole<'a> {
 }
 
 impl Gallery {
-    fn open(
-        engines: &Engines,
-        room: RoomId,
-        setup: &Arc<BattleSetup>,
-        sight: Sight,
-    ) -> Option<Self> {
+    /// Starts at the battle's checkpoint, if spectators may see that far already.
+    fn open(cluster: &Cluster, engines: &Engines, room: RoomId, mut sight: Sight) -> Option<Self> {
+        let now = cluster.log_time();
+        let found = cluster.read(|machine, records| {
+            let state = machine.room(room)?;
+            let is_due = |checkpoint: &Checkpoint| {
+                let last = state.inputs.iter().find(|input| input.number == checkpoint.after);
+                last.is_some_and(|input| now.ms_since(input.at) >= sight.delay_ms)
+            };
+            let rule_set = state.terms.map(|terms| terms.rule_set.clone());
+            Some((state.setup.clone(), rule_set, Checkpoint::of(records, room).filter(is_due)))
+        });
+        let (setup, rule_set, checkpoint) = found.value?;
+        if setup.pack.is_stored() {
+            sight.viewer = Viewer::Spectator;
+        }
         let engine = engines.get(&setup.pack)?;
-        let mut replica = Replica::new(room, setup.clone(), &*engine).ok()?;
-        let said = Arc::<Mutex<Vec<_>>>::default();
-        let heard = said.clone();
-        replica.observe_as(
-            sight.viewer,
-            Box::new(move |message| heard.lock().extend(to_raw_value(message).ok())),
-        );
-        let (later, spectators, farewell) = Default::default();
+        let replica =
+            Replica::resume(room, &setup, rule_set.as_ref(), &*engine, checkpoint.as_ref()).ok()?;
+        let (said, later, spectators, arriving, farewell) = Default::default();
         debug!(room.id = %room, ?sight, "a gallery opens");
-        Some(Self { replica, sight, said, later, last: 0, over: false, farewell, spectators })
+        let last = replica.last_input();
+        Some(Self {
+            replica,
+            sight,
+            said,
+            later,
+            last,
+            over: false,
+            farewell,
+            spectators,
+            arriving,
+            is_behind: false,
+        })
     }
 
     fn is_watched_by(&self, socket: &SocketId) -> bool {
@@ -285,15 +306,28 @@ impl Gallery {
 
     fn leave(&mut self, socket: &SocketId) {
         self.spectators.retain(|spectator| spectator.id != *socket);
+        self.arriving.retain(|(spectator, _)| spectator.id != *socket);
     }
 
     fn look(&self) -> View {
         self.replica.battle().look(self.sight.viewer)
     }
 
-    fn welcome(&mut self, socket: Arc<LocalSocket>) {
-        socket.push(Push::BattleEvent, &Whole { r#type: "BATTLE_START", data: &self.look() });
-        self.spectators.push(socket);
+    /// Sends the current state to those who have arrived. Views are only taken from the first spectator on.
+    fn welcome(&mut self) {
+        if self.spectators.is_empty() && !self.arriving.is_empty() {
+            let heard = self.said.clone();
+            self.replica.observe_as(
+                self.sight.viewer,
+                Box::new(move |message| heard.lock().extend(to_raw_value(message).ok())),
+            );
+        }
+        for (socket, told) in std::mem::take(&mut self.arriving) {
+            socket.push(Push::BattleEvent, &Whole { r#type: "BATTLE_START", data: &self.look() });
+            self.spectators.push(socket);
+            // The asker may have gone.
+            let _ = told.send(true);
+        }
     }
 
     /// Plays what is due by now, and tells it.
@@ -311,10 +345,14 @@ impl Gallery {
             // It is over, whether anybody has said so or not.
             None => self.over = true,
         }
-        let now = cluster.log_time();
+        let (now, began) = (cluster.log_time(), Instant::now());
         while let Some(input) = self.later.front()
             && now.ms_since(input.at) >= self.sight.delay_ms
         {
+            self.is_behind = began.elapsed() > SLICE;
+            if self.is_behind {
+                return;
+            }
             // They are all there and in their order.
             let _ = self.replica.consume(input);
             self.later.pop_front();
@@ -323,12 +361,14 @@ impl Gallery {
                 said.iter().for_each(|message| socket.push(Push::BattleEvent, message));
             }
         }
+        self.is_behind = false;
+        self.welcome();
     }
 
     /// False once there is nothing more to be seen, or nobody to see it.
     fn go_on(&mut self, cluster: &Cluster, room: RoomId) -> bool {
         self.spectators.retain(|socket| !socket.is_closed());
-        if self.spectators.is_empty() {
+        if self.spectators.is_empty() && self.arriving.is_empty() {
             return false;
         }
         self.catch_up(cluster, room);

@@ -1,7 +1,8 @@
 //! Who may watch which battle, and how much he sees (contract 3.11).
 //!
-//! Members of a private room see everything of its battles. Of a battle of matched players anybody may see what both of
-//! them know of each other: so nobody can help one of them by watching. A player sees his own battle from his seat alone.
+//! With the built-in engine, members of a private room see everything of its battles, and anybody may see of a matched
+//! battle what both players know of each other. With scripted rules every spectator gets the rules' `spectator` view.
+//! Players see their own battle only from their seat.
 
 use serde::Deserialize as _;
 use serverv2_machine::{Machine, PartyStage, RoomId, SessionKey};
@@ -59,8 +60,7 @@ fn sight(
     }
     match room.terms.and_then(|terms| terms.party.as_ref()) {
         Some(code) => machine.party(code)?.member(session).map(|_| EVERYTHING),
-        // What a studio's own rules keep from whom, they say for players only.
-        None => public.filter(|_| !room.setup.pack.is_stored()),
+        None => public,
     }
 }
 

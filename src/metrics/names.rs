@@ -115,6 +115,15 @@ pub(super) const BACKUP: Name = (
 );
 pub(super) const REPLICAS: Name =
     ("serverv2_battle_replicas", "Battles that this node plays along");
+pub(super) const RULES_CALLS: Name = ("serverv2_rules_calls", "Calls of scripted rules");
+pub(super) const RULES_CPU: Name = ("serverv2_rules_cpu_seconds", "CPU time of those calls");
+pub(super) const RULES_PROCESSES: Name = ("serverv2_rules_processes", "Running rules processes");
+pub(super) const RULES_MEMORY: Name =
+    ("serverv2_rules_resident_memory_bytes", "Resident memory of all rules processes");
+pub(super) const RULES_RESTARTS: Name = (
+    "serverv2_rules_restarts",
+    "Rules processes that died, hung or ran out of memory and were replaced",
+);
 pub(super) const REPLICA_FAULTS: Name = (
     "serverv2_battle_replica_faults",
     "What went wrong with battles played here: the engine failed, another node differed, rebuilt, given up",

@@ -21,6 +21,7 @@ pub(super) struct NodeSample {
     stats: Stats,
     gateway: GatewaySample,
     replicas: usize,
+    rules: serverv2_rules::Usage,
     replica_faults: [(&'static str, u64); 4],
     returns: [(&'static str, u64); 2],
     last_backup: Option<u64>,
@@ -93,6 +94,7 @@ impl NodeSample {
                 http_refused: of.refused,
             },
             replicas: gateway.host.replicas(),
+            rules: serverv2_rules::usage(),
             replica_faults: gateway.host.faults(),
             returns: gateway.counters.returns(),
             last_backup: backups::last(&of.settings.data_dir),
@@ -123,6 +125,11 @@ impl NodeSample {
         page.gauge(names::HOME_ROOMS, self.stats.home_rooms)?;
         page.gauge(contract::ROOMS, self.stats.home_rooms)?;
         page.gauge(names::REPLICAS, self.replicas)?;
+        page.counter(names::RULES_CALLS, self.rules.calls)?;
+        page.counter(names::RULES_CPU, self.rules.cpu.as_secs_f64())?;
+        page.gauge(names::RULES_PROCESSES, self.rules.processes)?;
+        page.gauge(names::RULES_MEMORY, self.rules.resident_bytes)?;
+        page.counter(names::RULES_RESTARTS, self.rules.restarts)?;
         page.counters(names::REPLICA_FAULTS, "fault", self.replica_faults)?;
         page.counters(names::RETURNS, "outcome", self.returns)?;
         page.gauge(names::BACKUP, self.last_backup.unwrap_or(0))?;

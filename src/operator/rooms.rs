@@ -5,11 +5,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use serverv2_machine::{LogTime, Machine, RoomId, RoomView, Seat, SeatView};
+use serverv2_machine::{
+    LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView,
+};
 
 use super::{Refusal, Wanted};
 use crate::health::has_started;
-use crate::reports::{ReportBody, reason_name, watch};
+use crate::reports::{Played, ReportBody, end_reason, watch};
 use crate::rest::App;
 use crate::text::time::zulu;
 
@@ -82,12 +84,15 @@ pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
             return Err(super::invalid(text));
         }
     };
-    let rooms = app.cluster.read(|machine, _| {
+    let rooms = app.cluster.read(|machine, records| {
         let such = machine.rooms().filter(|room| live.is_none_or(|live| room.is_live() == live));
         let mut found: Vec<_> = such.map(|room| (Reverse(room.setup.wall), room.id)).collect();
         found.sort_unstable();
         let rooms = found.iter().take(wanted.limit()).filter_map(|(_, id)| machine.room(*id));
-        Rooms { total: found.len(), rooms: rooms.map(|room| row(machine, &room)).collect() }
+        Rooms {
+            total: found.len(),
+            rooms: rooms.map(|room| row(machine, records, &room)).collect(),
+        }
     });
     Ok(rooms.value)
 }
@@ -96,29 +101,37 @@ pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
 pub(super) async fn whole(app: &App, id: &str, from: u64) -> Result<Room, Refusal> {
     let unknown = || Refusal::unknown("ROOM_UNKNOWN", format!("there is no room {id}"));
     let id: RoomId = id.parse().map_err(|_| unknown())?;
-    let found = app.cluster.read(|machine, _| {
+    let found = app.cluster.read(|machine, records| {
         let room = machine.room(id)?;
-        Some((row(machine, &room), Arc::clone(room.setup), room.inputs.to_vec()))
+        let (setup, inputs) = (Arc::clone(room.setup), room.inputs.to_vec());
+        let rule_set = room.terms.map(|terms| terms.rule_set.clone());
+        Some((row(machine, records, &room), Played { room: id, setup, rule_set, inputs }))
     });
-    let (row, setup, inputs) = found.value.ok_or_else(unknown)?;
+    let (row, battle) = found.value.ok_or_else(unknown)?;
     let ReportBody { messages, final_state } =
-        watch(&app.engines, id, setup, inputs, from).await.map_err(|error| {
+        watch(&app.engines, battle, from).await.map_err(|error| {
             Refusal::new("BATTLE_UNREADABLE", format!("the battle can't be shown: {error}"))
         })?;
     Ok(Room { row, messages, now: final_state })
 }
 
-pub(super) fn row(machine: &Machine, room: &RoomView<'_>) -> RoomRow {
+pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> RoomRow {
     let state = match (room.is_live(), has_started(room)) {
         (false, _) => "ended",
         (true, true) => "active",
         (true, false) => "waiting",
     };
     let end = room.end.map(|end| match end.result {
-        Some((outcome, _)) => RoomEnd {
-            winner: outcome.winner.map(|seat| player(room, seat)),
-            reason: reason_name(outcome.reason).to_owned(),
-        },
+        Some((outcome, _)) => {
+            // A battle without a report has no details.
+            let mut details = ReportsView::of(records).details(ReportId::of(room.id));
+            details.disconnected = outcome.is_disconnect(room.inputs);
+            details.reason.get_or_insert_with(|| "finished".into());
+            RoomEnd {
+                winner: outcome.winner.map(|seat| player(room, seat)),
+                reason: end_reason(outcome.reason, &details).into_owned(),
+            }
+        }
         None => RoomEnd { winner: None, reason: "aborted".to_owned() },
     });
     RoomRow {

@@ -45,6 +45,11 @@ impl EmbeddedReports {
         Ok(row)
     }
 
+    fn report(&self, row: &ReportRow) -> Report {
+        let details = self.cluster.read(|_, records| ReportsView::of(records).details(row.id()));
+        Report::of(row, &details.value)
+    }
+
     fn body(&self, id: &str) -> Option<ReportBody> {
         let id = ReportId::parse(id)?;
         let packed = self.cluster.read(|_, records| ReportsView::of(records).messages(id)).value?;
@@ -66,7 +71,7 @@ impl EmbeddedReports {
         let (rows, total) = page.value;
         let seen = |row: ReportRow| {
             let own = usize::from(row.players[1] == player);
-            PlayerReport { report: row.into(), own }
+            PlayerReport { report: self.report(&row), own }
         };
         Page { rows: rows.into_iter().map(seen).collect(), total }
     }
@@ -80,7 +85,7 @@ impl Reports for EmbeddedReports {
                 (view.newest(offset, limit), view.count())
             });
             let (rows, total) = page.value;
-            Ok(Page { rows: rows.into_iter().map(Report::from).collect(), total })
+            Ok(Page { rows: rows.iter().map(|row| self.report(row)).collect(), total })
         })
     }
 
@@ -88,7 +93,7 @@ impl Reports for EmbeddedReports {
         Box::pin(async move {
             let Some(row) = self.row(id).await? else { return Ok(None) };
             let fault = self.cluster.read(|_, records| ReportsView::of(records).fault(row.id()));
-            let mut report = Report::from(row);
+            let mut report = self.report(&row);
             if let (Some(fault), Metadata::Ours { without_messages, .. }) =
                 (fault.value, &mut report.metadata)
             {

@@ -16,7 +16,7 @@
 use std::sync::Arc;
 
 use serverv2_machine::{
-    PlayerStats, ReportId, ReportRow, ReportStatistics, ReportsView, WhyMissing,
+    PlayerStats, ReportDetails, ReportId, ReportRow, ReportStatistics, ReportsView, WhyMissing,
 };
 use serverv2_raft::Cluster;
 use tokio::time::{Instant, sleep, timeout};
@@ -70,7 +70,7 @@ impl PostgresReports {
     /// may have done so.
     pub(crate) async fn close(
         &self,
-        row: &ReportRow,
+        row: (&ReportRow, &ReportDetails),
         body: Result<Option<&ReportBody>, WhyMissing>,
         fault: Option<&str>,
     ) -> Result<Written, RecordsError> {

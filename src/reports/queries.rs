@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use serde_json::value::RawValue;
 use serverv2_machine::{
-    EndReason, PlayerId, PlayerStats, ReportMessages, ReportResult, ReportRow, ReportStatistics,
-    Seat, WallTime,
+    EndReason, Outcome, PlayerId, PlayerStats, ReportDetails, ReportMessages, ReportResult,
+    ReportRow, ReportStatistics, Seat, WallTime,
 };
 
 use super::rendering::ReportBody;
+use crate::battle::engine::{DISCONNECT, reason_on_wire};
 use crate::records::Answer;
 
 /// How long whoever asks for one report waits for its messages, if the battle has just ended.
@@ -78,7 +79,7 @@ pub(crate) struct Report {
     pub(crate) end: Option<End>,
     /// `player_a_wins`, `player_b_wins`, `draw` or `abandoned`; the last also while it runs.
     pub(crate) result: Cow<'static, str>,
-    /// `all_pet_fainted`, `surrender`, `timeout` or `disconnect`; the last also while it runs.
+    /// `all_pet_fainted`, `surrender`, `timeout`, the rules' own word, or `disconnect`, which it also is while it runs.
     pub(crate) reason: Cow<'static, str>,
     /// 0 for A, 1 for B.
     pub(crate) winner: Option<usize>,
@@ -93,6 +94,8 @@ pub(crate) enum Metadata {
     Ours {
         /// The battle's room.
         room: String,
+        /// The reason as players got it, where the `end_reason` column has no such word.
+        true_reason: Option<String>,
         /// Why there are no messages, or not yet.
         without_messages: Option<String>,
     },
@@ -105,18 +108,34 @@ pub(crate) fn rules_failed(fault: &str) -> String {
     format!("the rules failed: {fault}")
 }
 
-/// Why a battle is over, in the words of contract 6.2.
-pub(crate) fn reason_name(reason: EndReason) -> &'static str {
-    match reason {
-        // The database takes no other word for a battle that was played to its end.
-        EndReason::AllPetFainted | EndReason::Rules => "all_pet_fainted",
-        EndReason::Surrender => "surrender",
-        EndReason::TotalTimeTimeout => "timeout",
+/// The words that the `end_reason` column of the existing database accepts.
+const COLUMN_WORDS: [&str; 4] = ["all_pet_fainted", "surrender", "timeout", DISCONNECT];
+
+/// Why a battle is over: a word of contract 6.2, or the rules' own.
+pub(crate) fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
+    match (reason, &details.reason) {
+        (EndReason::Rules, Some(word)) => word.replace('\0', "\u{fffd}").into(),
+        // Below behaviour level 7 the rules' word was not kept.
+        (EndReason::AllPetFainted | EndReason::Rules, _) => "all_pet_fainted".into(),
+        (EndReason::Surrender, _) if details.disconnected => DISCONNECT.into(),
+        (EndReason::Surrender, _) => "surrender".into(),
+        (EndReason::TotalTimeTimeout, _) => "timeout".into(),
     }
 }
 
-impl From<ReportRow> for Report {
-    fn from(row: ReportRow) -> Self {
+impl Report {
+    /// The nearest word to its reason that the `end_reason` column accepts.
+    pub(crate) fn reason_in_column(&self) -> &'static str {
+        COLUMN_WORDS.into_iter().find(|word| *word == self.reason).unwrap_or(COLUMN_WORDS[0])
+    }
+
+    /// The reason of a database row: the rules' own word if the column only has the nearest one.
+    pub(crate) fn reason_from_column(column: String, beside: Option<String>) -> String {
+        beside.filter(|_| column == COLUMN_WORDS[0]).unwrap_or(column)
+    }
+
+    /// The report of a row in the cluster's records.
+    pub(crate) fn of(row: &ReportRow, details: &ReportDetails) -> Self {
         let (result, reason, winner) = match row.end.map(|end| end.result) {
             Some(ReportResult::Played(outcome)) => (
                 match outcome.winner {
@@ -124,13 +143,22 @@ impl From<ReportRow> for Report {
                     Some(Seat::B) => "player_b_wins",
                     None => "draw",
                 },
-                reason_name(outcome.reason),
+                end_reason(outcome.reason, details),
                 outcome.winner.map(Seat::index),
             ),
-            Some(ReportResult::Abandoned { timeout: true }) => ("abandoned", "timeout", None),
-            Some(ReportResult::Abandoned { timeout: false }) | None => {
-                ("abandoned", "disconnect", None)
+            Some(ReportResult::Abandoned { timeout: true }) => {
+                ("abandoned", "timeout".into(), None)
             }
+            Some(ReportResult::Abandoned { timeout: false }) | None => {
+                ("abandoned", DISCONNECT.into(), None)
+            }
+        };
+        let true_reason = match row.end.map(|end| end.result) {
+            Some(ReportResult::Played(Outcome {
+                reason: it @ EndReason::TotalTimeTimeout,
+                ..
+            })) => Some(reason_on_wire(it).to_owned()),
+            _ => (!COLUMN_WORDS.contains(&&*reason)).then(|| reason.to_string()),
         };
         let [a, b] = row.players;
         let [name_a, name_b] = &row.names;
@@ -145,10 +173,11 @@ impl From<ReportRow> for Report {
             created: row.started,
             end: row.end.map(|end| End { at: end.at, seconds: end.seconds }),
             result: result.into(),
-            reason: reason.into(),
+            reason,
             winner,
             metadata: Metadata::Ours {
                 room: row.room.as_str().to_owned(),
+                true_reason,
                 without_messages: match row.messages {
                     ReportMessages::Pending | ReportMessages::Missing(_) => {
                         Some(row.messages.to_string())

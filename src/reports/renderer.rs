@@ -1,4 +1,4 @@
-//! The thread that plays ended battles once more, at low priority, one after the other.
+//! The thread that renders ended battles, at low priority, one after the other: from their recording, or by a replay.
 //!
 //! A battle's home renders it. Where the home is gone, or doesn't get round to it within
 //! [`HOME_PATIENCE_MS`], the leader does; both at a time do no harm, since the first answer counts. A few
@@ -16,7 +16,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
 use serverv2_machine::{
-    PendingReport, Rendered, ReportId, ReportMessages, ReportRow, ReportsView, RoomId, WhyMissing,
+    PendingReport, Rendered, ReportDetails, ReportId, ReportMessages, ReportRow, ReportsView,
+    RoomId, WhyMissing,
 };
 use serverv2_raft::{Cluster, ProposeError};
 use tokio::runtime::Handle;
@@ -24,9 +25,10 @@ use tracing::{debug, warn};
 
 use super::ReportCounters;
 use super::postgres::{PostgresReports, Written};
-use super::rendering::{render, unpack};
+use super::rendering::{Played, render, unpack};
 use super::storing::{Stopped, Storing};
 use crate::battle::engines::Engines;
+use crate::battle::recording::Recordings;
 use crate::records::RecordsError;
 
 /// How much rendering stands back behind all else, in steps of `nice`.
@@ -49,6 +51,7 @@ struct Renderer {
     engines: Engines,
     runtime: Handle,
     orders: Receiver<RoomId>,
+    recordings: Arc<Recordings>,
     counters: Arc<ReportCounters>,
     database: Option<Arc<PostgresReports>>,
     /// When the database is asked again whether it is there.
@@ -65,6 +68,7 @@ pub(super) fn start(
     cluster: &Cluster,
     engines: &Engines,
     orders: Receiver<RoomId>,
+    recordings: Arc<Recordings>,
     counters: Arc<ReportCounters>,
     database: Option<Arc<PostgresReports>>,
 ) -> std::io::Result<()> {
@@ -76,6 +80,7 @@ pub(super) fn start(
         engines,
         runtime,
         orders,
+        recordings,
         counters,
         database,
         ask_again,
@@ -177,11 +182,14 @@ impl Renderer {
             let view = ReportsView::of(records);
             let pending = view.pending_of(room)?;
             let row = view.find(ReportId::of(room))?;
-            Some((view.pending_battle(&pending), pending, row))
+            Some((view.pending_battle(&pending), pending, row, view.details(ReportId::of(room))))
         });
-        let Some((battle, pending, row)) = found.value else { return Ok(()) };
+        let Some((battle, pending, row, details)) = found.value else { return Ok(()) };
         let rendered = battle.map(|(setup, inputs)| {
-            match render(&self.engines, &pending, setup, &inputs) {
+            let rule_set = details.rule_set.clone();
+            let battle = Played { room, setup: Arc::new(setup), rule_set, inputs };
+            let recorded = self.recordings.take(room, pending.digest);
+            match render(&self.engines, &battle, pending.digest, recorded) {
                 Ok(bytes) => {
                     debug!(room.id = %room, bytes = bytes.len(), "a battle is rendered");
                     Ok(bytes)
@@ -193,7 +201,7 @@ impl Renderer {
             }
         });
         if let Some(database) = self.database.clone() {
-            return self.write(&database, &row, rendered);
+            return self.write(&database, (&row, &details), rendered);
         }
         match rendered {
             Some(rendered) => self.storing.begin(room, rendered),
@@ -205,7 +213,7 @@ impl Renderer {
     fn write(
         &mut self,
         database: &PostgresReports,
-        row: &ReportRow,
+        (row, details): (&ReportRow, &ReportDetails),
         rendered: Option<Result<Vec<u8>, WhyMissing>>,
     ) -> Result<(), Stopped> {
         let room = row.room;
@@ -227,7 +235,7 @@ impl Renderer {
         }
         let borrowed = body.as_ref().map(Option::as_ref).map_err(|why| *why);
         let fault = self.cluster.read(|_, records| ReportsView::of(records).fault(row.id())).value;
-        let closing = database.close(row, borrowed, fault.as_deref());
+        let closing = database.close((row, details), borrowed, fault.as_deref());
         let written = match self.runtime.block_on(closing) {
             Ok(written) => written,
             Err(error) => {

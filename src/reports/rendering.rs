@@ -9,14 +9,13 @@ use std::sync::Arc;
 use flate2::Compression;
 use flate2::read::DeflateDecoder;
 use flate2::write::DeflateEncoder;
-use parking_lot::Mutex;
 use serde_json::value::RawValue;
 use serverv2_machine::limits::REPORT_BYTES_MAX;
-use serverv2_machine::{BattleSetup, NumberedInput, PendingReport, RoomId, WhyMissing};
+use serverv2_machine::{BattleSetup, Digest, NumberedInput, RoomId, RuleSetId, WhyMissing};
 use tokio::sync::Semaphore;
 
-use crate::battle::engine::Viewer;
 use crate::battle::engines::Engines;
+use crate::battle::recording::{Recorder, Recording};
 use crate::battle::replica::Replica;
 
 /// Names the format: the length of the messages, then messages and final state, deflated.
@@ -24,10 +23,6 @@ const FORMAT: u8 = 1;
 const HEAD_BYTES: usize = 5;
 /// Bytes of one battle's messages and final state as JSON; more are not stored.
 const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Under this key the last state of a battle by a studio's own rules has all that is needed to play it again.
-pub(crate) const RECORD_KEY: &str = "$record";
-/// How many times as long as in a battle a studio's own rules may compute.
-const PATIENCE: u32 = 10;
 /// Battles that are played at once for somebody who watches.
 const WATCHED_MAX: usize = 2;
 
@@ -64,108 +59,71 @@ pub(crate) struct ReportBody {
     pub(crate) final_state: Box<RawValue>,
 }
 
-/// Plays a battle once more. A panic of the engine is an error like any other.
-pub(super) fn render(
-    engines: &Engines,
-    pending: &PendingReport,
-    setup: BattleSetup,
-    inputs: &[NumberedInput],
-) -> Result<Vec<u8>, RenderError> {
-    let replay = || replay(engines, pending, setup, inputs);
-    let (messages, state) = std::panic::catch_unwind(std::panic::AssertUnwindSafe(replay))
-        .unwrap_or(Err(RenderError::Panic))?;
-    pack(&messages, &state).filter(|it| it.len() <= REPORT_BYTES_MAX).ok_or(RenderError::TooLarge)
+/// What a battle is replayed from.
+pub(crate) struct Played {
+    pub(crate) room: RoomId,
+    pub(crate) setup: Arc<BattleSetup>,
+    pub(crate) rule_set: Option<RuleSetId>,
+    pub(crate) inputs: Vec<NumberedInput>,
 }
 
-fn replay(
+/// Packs a battle's recording; without one the battle is replayed. A panic of the engine is an error like any other.
+pub(super) fn render(
     engines: &Engines,
-    pending: &PendingReport,
-    setup: BattleSetup,
-    inputs: &[NumberedInput],
-) -> Result<(Vec<u8>, Vec<u8>), RenderError> {
-    let (replica, messages) = play(engines, pending.room, Arc::new(setup), inputs, 0)?;
-    if replica.end().is_none_or(|(_, digest)| digest != pending.digest) {
-        return Err(RenderError::OtherMessages);
-    }
-    let state = state(&replica)?;
+    battle: &Played,
+    digest: Digest,
+    recorded: Option<Recording>,
+) -> Result<Vec<u8>, RenderError> {
+    let replay = || match play(engines, battle, 0)? {
+        (Some(own), recording) if own == digest => Ok(recording),
+        _ => Err(RenderError::OtherMessages),
+    };
+    let Recording { messages, state } = match recorded {
+        Some(recording) => recording,
+        None => std::panic::catch_unwind(std::panic::AssertUnwindSafe(replay))
+            .unwrap_or(Err(RenderError::Panic))?,
+    };
     if messages.len() + state.len() > TEXT_BYTES_MAX {
         return Err(RenderError::TooLarge);
     }
-    Ok((messages, state))
+    pack(&messages, &state).filter(|it| it.len() <= REPORT_BYTES_MAX).ok_or(RenderError::TooLarge)
 }
 
-/// Plays these inputs, and gives all messages for an observer from this number on, as a JSON array.
+/// Replays a battle and records its messages from this number on. Also gives their digest, if the battle has ended.
 fn play(
     engines: &Engines,
-    room: RoomId,
-    setup: Arc<BattleSetup>,
-    inputs: &[NumberedInput],
+    Played { room, setup, rule_set, inputs }: &Played,
     from: u64,
-) -> Result<(Replica, Vec<u8>), RenderError> {
+) -> Result<(Option<Digest>, Recording), RenderError> {
     let engine =
         engines.get(&setup.pack).ok_or_else(|| RenderError::NoEngine(setup.pack.to_string()))?;
-    let mut replica = Replica::new(room, setup, engine.as_ref())
+    let mut replica = Replica::resume(*room, setup, rule_set.as_ref(), engine.as_ref(), None)
         .map_err(|error| RenderError::Setup(error.to_string()))?;
-    let told = Arc::new(Mutex::new(vec![b'[']));
-    let (teller, mut number) = (told.clone(), 0);
-    replica.observe(Box::new(move |message| {
-        let mut told = teller.lock();
-        number += 1;
-        if number <= from || told.len() > TEXT_BYTES_MAX {
-            return;
-        }
-        if told.len() > 1 {
-            told.push(b',');
-        }
-        // Into memory, and of texts and numbers only: it can't fail.
-        let _ = serde_json::to_writer(&mut *told, message);
-    }));
-    // What they computed in time once, they may take longer for when nobody waits.
-    replica.be_patient(PATIENCE);
+    let recorder = Recorder::start(&mut replica, from, TEXT_BYTES_MAX);
     for input in inputs {
         replica.consume(input).map_err(|_| RenderError::Gap)?;
     }
-    let mut messages = std::mem::take(&mut *told.lock());
-    messages.push(b']');
-    Ok((replica, messages))
-}
-
-fn state(replica: &Replica) -> Result<Vec<u8>, RenderError> {
-    let view = replica.battle().look(Viewer::Observer);
-    let failed = |error: serde_json::Error| RenderError::Setup(error.to_string());
-    let Some(record) = replica.battle().record() else {
-        return serde_json::to_vec(&view).map_err(failed);
-    };
-    // The authors of a studio's rules take a battle home from its report.
-    let mut state = serde_json::to_value(&view).map_err(failed)?;
-    if let Some(state) = state.as_object_mut() {
-        state.insert(RECORD_KEY.into(), serde_json::from_str(&record).map_err(failed)?);
-    }
-    serde_json::to_vec(&state).map_err(failed)
+    let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
+    Ok((replica.end().map(|(_, digest)| digest), recording))
 }
 
 /// What a battle looks like as far as it is, with nothing hidden; the messages from this number on. Few are played at
 /// a time, beside the threads that serve players.
 pub(crate) async fn watch(
     engines: &Engines,
-    room: RoomId,
-    setup: Arc<BattleSetup>,
-    inputs: Vec<NumberedInput>,
+    battle: Played,
     from: u64,
 ) -> Result<ReportBody, RenderError> {
     static WATCHED: Semaphore = Semaphore::const_new(WATCHED_MAX);
     let _place = WATCHED.acquire().await.map_err(|_| RenderError::Panic)?;
     let engines = engines.clone();
     let playing = tokio::task::spawn_blocking(move || {
-        let (replica, messages) = play(&engines, room, setup, &inputs, from)?;
-        if messages.len() > TEXT_BYTES_MAX {
-            return Err(RenderError::TooLarge);
-        }
+        let (_, Recording { messages, state }) = play(&engines, &battle, from)?;
         let raw = |bytes: Vec<u8>| {
             let text = String::from_utf8(bytes).ok();
             text.and_then(|text| RawValue::from_string(text).ok()).ok_or(RenderError::Panic)
         };
-        Ok(ReportBody { messages: raw(messages)?, final_state: raw(state(&replica)?)? })
+        Ok(ReportBody { messages: raw(messages)?, final_state: raw(state)? })
     });
     playing.await.unwrap_or(Err(RenderError::Panic))
 }
@@ -200,7 +158,7 @@ pub(super) fn unpack(packed: &[u8]) -> Option<ReportBody> {
 #[cfg(test)]
 mod tests {
     use serde_json::Value;
-    use serverv2_machine::{Digest, Input, LogTime, NodeId, Seat, WallTime};
+    use serverv2_machine::{Input, LogTime, NodeId, PendingReport, Seat, WallTime};
 
     use super::*;
     use crate::battle::builtin::tests::sample_setup;
@@ -214,11 +172,26 @@ mod tests {
         (sample_setup(), (1..).zip(inputs).map(numbered).collect())
     }
 
+    fn render(
+        engines: &Engines,
+        pending: &PendingReport,
+        setup: BattleSetup,
+        inputs: &[NumberedInput],
+    ) -> Result<Vec<u8>, RenderError> {
+        let (room, setup, inputs) = (pending.room, Arc::new(setup), inputs.to_vec());
+        super::render(
+            engines,
+            &Played { room, setup, rule_set: None, inputs },
+            pending.digest,
+            None,
+        )
+    }
+
     fn recorded(engines: &Engines) -> PendingReport {
         let (setup, inputs) = battle();
         let room = "room-________________".parse().unwrap();
         let engine = engines.get(&setup.pack).unwrap();
-        let mut replica = Replica::new(room, Arc::new(setup), engine.as_ref()).unwrap();
+        let mut replica = Replica::new(room, Arc::new(setup), None, engine.as_ref()).unwrap();
         inputs.iter().for_each(|input| replica.consume(input).unwrap());
         let digest = replica.end().unwrap().1;
         PendingReport::new(room, NodeId(1), LogTime(0), digest)

@@ -27,7 +27,7 @@ use tracing::field::Empty;
 use tracing::{Span, debug_span, error};
 
 use super::super::replica::{Audience, OnInput, Replica};
-use super::repair::Statement;
+use super::room::{Room, Statement};
 
 /// Questions in one letter, and those who wait for what an input comes to; one more is dropped.
 pub(super) const QUESTIONS_MAX: usize = 64;
@@ -167,6 +167,18 @@ impl Letter {
         self.home = Some(home);
     }
 
+    /// Number of the first input that a newcomer is to hear.
+    pub(super) fn first_heard(&self) -> Option<u32> {
+        self.newcomers.iter().flatten().map(|newcomer| newcomer.after + 1).min()
+    }
+
+    /// The inputs that are past: no newcomer is to hear them, and they did not just come from the Raft log.
+    pub(super) fn history(&self) -> &[NumberedInput] {
+        let first_live = || self.causes.iter().map(|(number, _)| *number).min();
+        let first = self.first_heard().or_else(first_live).unwrap_or(u32::MAX);
+        &self.inputs[..self.inputs.partition_point(|input| input.number < first)]
+    }
+
     /// Gives the waiter back if it is one too many.
     pub(super) fn wait(&mut self, number: u32, waiter: OnInput) -> Option<OnInput> {
         if self.waiters.len() >= QUESTIONS_MAX {
@@ -216,9 +228,17 @@ impl Letter {
     }
 }
 
+/// A room that comes back from a replay, with the rest of the letter that it left with.
+pub(super) struct Replayed {
+    pub(super) id: RoomId,
+    pub(super) room: Result<Room, String>,
+    pub(super) letter: Letter,
+}
+
 /// All that waited.
 #[derive(Default)]
 pub(super) struct Delivery {
+    pub(super) replayed: Vec<Replayed>,
     /// In the order in which they were begun.
     pub(super) letters: Vec<(RoomId, Letter)>,
     /// All replicas are to be compared with the replicated state.
@@ -227,7 +247,7 @@ pub(super) struct Delivery {
 
 impl Delivery {
     fn is_empty(&self) -> bool {
-        self.letters.is_empty() && !self.compare
+        self.letters.is_empty() && self.replayed.is_empty() && !self.compare
     }
 }
 
@@ -236,6 +256,8 @@ struct Waiting {
     delivery: Delivery,
     /// Which letter is a room's.
     places: HashMap<RoomId, usize>,
+    /// Letters of rooms that are being replayed; they are not delivered yet.
+    held: HashMap<RoomId, Letter>,
     /// Something was dropped since the worker came last.
     full: bool,
     closed: bool,
@@ -263,6 +285,9 @@ impl Mailbox {
     /// Adds to a room's letter, and gives what the addition gives; `None` if there is no letter for it.
     pub(super) fn write<T>(&self, room: RoomId, add: impl FnOnce(&mut Letter) -> T) -> Option<T> {
         let mut waiting = self.waiting.lock();
+        if let Some(letter) = waiting.held.get_mut(&room) {
+            return Some(add(letter));
+        }
         let Waiting { delivery: Delivery { letters, .. }, places, full, .. } = &mut *waiting;
         let place = match places.get(&room) {
             Some(place) => *place,
@@ -282,6 +307,33 @@ impl Mailbox {
         drop(waiting);
         self.wake();
         Some(given)
+    }
+
+    /// Keeps a room's letter back until [`Self::release`].
+    pub(super) fn hold(&self, room: RoomId) {
+        let Waiting { delivery, places, held, .. } = &mut *self.waiting.lock();
+        let begun = places.remove(&room).map(|at| std::mem::take(&mut delivery.letters[at].1));
+        held.entry(room).or_insert_with(|| begun.unwrap_or_default());
+    }
+
+    /// Whether a room's letter is kept back.
+    pub(super) fn holds(&self, room: RoomId) -> bool {
+        self.waiting.lock().held.contains_key(&room)
+    }
+
+    /// A replay is over.
+    pub(super) fn hand_back(&self, replayed: Replayed) {
+        self.waiting.lock().delivery.replayed.push(replayed);
+        self.wake();
+    }
+
+    /// Puts a room's letter into the next delivery. Only the worker does.
+    pub(super) fn release(&self, room: RoomId) {
+        let Waiting { delivery, places, held, .. } = &mut *self.waiting.lock();
+        if let Some(letter) = held.remove(&room) {
+            places.insert(room, delivery.letters.len());
+            delivery.letters.push((room, letter));
+        }
     }
 
     /// All replicas are to be compared with the replicated state.
@@ -325,8 +377,9 @@ impl Mailbox {
         if waiting.delivery.is_empty() && waiting.closed {
             return None;
         }
-        let closed = waiting.closed;
-        let taken = std::mem::replace(&mut *waiting, Waiting { closed, ..Waiting::default() });
+        let (closed, held) = (waiting.closed, std::mem::take(&mut waiting.held));
+        let taken =
+            std::mem::replace(&mut *waiting, Waiting { closed, held, ..Waiting::default() });
         drop(waiting);
         Some(taken.delivery)
     }

@@ -11,18 +11,21 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use serverv2_machine::{BattleSetup, Digest, Input, NodeId, NumberedInput, RoomId, StateDigest};
+use serverv2_machine::{
+    BattleSetup, Checkpoint, Digest, Input, NumberedInput, RoomId, RuleSetId, StateDigest,
+};
 use tracing::field::display;
 use tracing::{Span, debug, error, warn};
 
-use super::super::replica::Replica;
+use super::super::engines::Engines;
+use super::super::replica::{REPLAY_CPU_FACTOR, Replica};
 use super::mailbox::Cause;
+use super::room::Statement;
 use super::worker::Worker;
 use crate::traces::{self, Step};
 
-/// How many times as long as at its home a studio's rules may compute for a battle here, and when it is built again.
+/// How many times as long as at its home a studio's rules may compute for a battle here.
 const PATIENCE: u32 = 2;
-const PATIENCE_AGAIN: u32 = 10;
 
 /// What went wrong with replicas here, counted since the start; none of it should ever happen.
 #[derive(Default)]
@@ -54,30 +57,28 @@ pub(super) fn count(fault: &AtomicU64) {
     fault.fetch_add(1, Ordering::Relaxed);
 }
 
-/// What another node's replica makes of a battle up to an input.
-#[derive(Clone, Copy, Debug)]
-pub struct Statement {
-    /// Whose replica.
-    pub by: NodeId,
-    /// Number of the input.
-    pub number: u32,
-    /// Of all events up to it.
-    pub digest: Digest,
-    /// Whether it was built again because it differed.
-    pub rebuilt: bool,
+/// A replica at its checkpoint or before its first input, or why there can be none.
+pub(super) fn build(
+    engines: &Engines,
+    id: RoomId,
+    setup: &Arc<BattleSetup>,
+    rule_set: Option<&RuleSetId>,
+    checkpoint: Option<&Checkpoint>,
+) -> Result<Replica, String> {
+    let Some(engine) = engines.get(&setup.pack) else {
+        return Err(format!("this node has not loaded {}", setup.pack));
+    };
+    let build = || Replica::resume(id, setup, rule_set, engine.as_ref(), checkpoint);
+    match catch_unwind(AssertUnwindSafe(build)) {
+        Ok(built) => built.map_err(|error| error.to_string()),
+        Err(_panic) => Err("the engine failed".to_owned()),
+    }
 }
 
 impl Worker {
-    /// A replica before its first input, or why there can be none.
-    pub(super) fn build(&self, id: RoomId, setup: &Arc<BattleSetup>) -> Result<Replica, String> {
-        let Some(engine) = self.engines.get(&setup.pack) else {
-            return Err(format!("this node has not loaded {}", setup.pack));
-        };
-        let build = || Replica::new(id, setup.clone(), engine.as_ref());
-        match catch_unwind(AssertUnwindSafe(build)) {
-            Ok(built) => built.map_err(|error| error.to_string()),
-            Err(_panic) => Err("the engine failed".to_owned()),
-        }
+    /// The rule set of a room.
+    pub(super) fn rule_set(&self, id: RoomId) -> Option<RuleSetId> {
+        self.cluster.read(|machine, _| Some(machine.room(id)?.terms?.rule_set.clone())).value
     }
 
     /// Feeds inputs to a replica. A panic of the engine breaks that battle at most, not the worker.
@@ -88,12 +89,12 @@ impl Worker {
         causes: &[(u32, Cause)],
     ) {
         let me = self.cluster.node();
-        let Some(room) = self.rooms.get_mut(&id) else { return };
+        let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
         // Nobody else's battles wait here for a verdict that comes by the log.
         let patience = match (room.home == me, room.rebuilt) {
             (true, _) => 1,
             (false, false) => PATIENCE,
-            (false, true) => PATIENCE_AGAIN,
+            (false, true) => REPLAY_CPU_FACTOR,
         };
         let is_new = |input: &NumberedInput| input.number > room.replica.last_input();
         if room.home != me
@@ -111,11 +112,11 @@ impl Worker {
             }
             let cause = causes.iter().find(|(number, _)| *number == input.number);
             // What does not come right now was judged when it did: a slower node that takes over must not end the battle.
-            room.replica.be_patient(if cause.is_some() { patience } else { PATIENCE_AGAIN });
+            room.replica.be_patient(if cause.is_some() { patience } else { REPLAY_CPU_FACTOR });
             let span = cause.map_or_else(Span::none, |(_, cause)| cause.span());
             let _cause = span.record("room.id", display(id)).clone().entered();
             let told = cause
-                .filter(|_| !matches!(input.input, Input::Tick))
+                .filter(|_| !matches!(input.input, Input::Tick | Input::Pause { .. }))
                 .and_then(|(_, cause)| traces::begin(Step::Told, "told", cause.request));
             let replica = &mut room.replica;
             match catch_unwind(AssertUnwindSafe(|| play(replica, input))) {
@@ -140,22 +141,23 @@ impl Worker {
         }
     }
 
-    /// Builds a replica again from the inputs, unless that was done before: then it is broken for good.
+    /// Replaces a replica by one that has yet to replay all inputs, unless that was done before: then it is broken for good.
     fn rebuild(&mut self, id: RoomId) {
         let Some(room) = self.rooms.get_mut(&id) else { return };
         let again = std::mem::replace(&mut room.rebuilt, true);
         let setup = room.replica.setup().clone();
-        let fresh =
-            if again { Err("it was built again before".into()) } else { self.build(id, &setup) };
+        let fresh = match again {
+            true => Err("it was built again before".into()),
+            false => build(&self.engines, id, &setup, self.rule_set(id).as_ref(), None),
+        };
         let Some(room) = self.rooms.get_mut(&id) else { return };
         match fresh {
             Ok(mut fresh) => {
                 fresh.stand_in_for(&mut room.replica);
                 room.replica = fresh;
                 count(&self.faults.rebuilt);
-                let inputs = self.missed(id).map(|state| state.inputs).unwrap_or_default();
-                warn!(room.id = %id, inputs = inputs.len(), "a replica is built again");
-                self.consume(id, &inputs, &[]);
+                (room.needs_replay, room.recorder) = (true, None);
+                warn!(room.id = %id, inputs = self.last_number(id), "a replica is built again");
             }
             Err(reason) => {
                 error!(room.id = %id, %reason, "a battle can't go on and is aborted");
@@ -165,25 +167,32 @@ impl Worker {
         }
     }
 
+    /// This node's digest at the input of a statement, if it is another one.
+    fn differing(&self, id: RoomId, other: Statement) -> Option<Digest> {
+        let room = self.rooms.get(&id).filter(|room| !room.ended && !room.replica.is_broken())?;
+        // What is too old, or consumed later than the feed says, can't be compared.
+        room.replica.digest_at(other.number).filter(|own| *own != other.digest)
+    }
+
     /// Compares a replica with what another one says of its own.
     pub(super) fn compare_with(&mut self, id: RoomId, other: Statement) {
         let Statement { by, number, digest, .. } = other;
-        let own = |worker: &Self| {
-            let room =
-                worker.rooms.get(&id).filter(|room| !room.ended && !room.replica.is_broken())?;
-            // What is too old, or consumed later than the feed says, can't be compared.
-            room.replica.digest_at(number).filter(|own| *own != digest)
-        };
-        if by == self.cluster.node() {
+        let Some(own) = self.differing(id, other).filter(|_| by != self.cluster.node()) else {
             return;
-        }
-        let Some(differing) = own(self) else { return };
+        };
         count(&self.faults.differed);
-        error!(room.id = %id, input = number, node = %by, stated = %digest, own = %differing, "replicas of a battle differ");
-        if self.rooms.get(&id).is_some_and(|room| !room.rebuilt) {
-            self.rebuild(id);
-        }
-        match own(self) {
+        error!(room.id = %id, input = number, node = %by, stated = %digest, %own, "replicas of a battle differ");
+        let Some(room) = self.rooms.get_mut(&id) else { return };
+        room.dispute = Some(other);
+        if room.rebuilt { self.settle_dispute(id) } else { self.rebuild(id) }
+    }
+
+    /// Compares a replica that was built again with the statement that it differed from.
+    pub(super) fn settle_dispute(&mut self, id: RoomId) {
+        let Some(other) = self.rooms.get_mut(&id).and_then(|room| room.dispute.take()) else {
+            return;
+        };
+        match self.differing(id, other) {
             None => {}
             Some(_) if other.rebuilt => {
                 error!(room.id = %id, "replicas that were built again differ: the battle is aborted");
@@ -193,6 +202,7 @@ impl Worker {
                 }
             }
             Some(digest) => {
+                let number = other.number;
                 self.propose(StateDigest { room: id, number, digest, rebuilt: true }.into());
             }
         }
@@ -200,7 +210,7 @@ impl Worker {
 }
 
 /// False if there is a gap before this input.
-fn play(replica: &mut Replica, input: &NumberedInput) -> bool {
+pub(super) fn play(replica: &mut Replica, input: &NumberedInput) -> bool {
     #[cfg(feature = "failpoints")]
     if input.number > replica.last_input() {
         falsify(replica);

@@ -144,7 +144,8 @@ impl Stage {
         let node = Node::start(&[]).await;
         let together: Together = Arc::new(|say| say());
         let engines = Engines::load(None).unwrap();
-        let host = BattleHost::start(&node.app.cluster, &engines, &together).unwrap();
+        let host =
+            BattleHost::start(&node.app.cluster, &engines, &Arc::default(), &together).unwrap();
         Self { host, node }
     }
 

@@ -4,40 +4,45 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
 use serverv2_machine::{
-    BattleSetup, Command, Digest, NodeId, NumberedInput, RoomId, Seat, StateDigest, WallTime,
+    BattleSetup, Command, Digest, NodeId, NumberedInput, RoomId, Seat, WallTime,
 };
 use serverv2_raft::Cluster;
 use tracing::{debug, error, info, warn};
 
 use super::super::engines::Engines;
-use super::mailbox::{Cause, Ending, Letter, Mailbox, Newcomer, Watcher};
-use super::repair::{Faults, count};
-use super::room::{PROPOSE_AGAIN, Room, abort};
-use super::{Together, failed, farewell};
+use super::super::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
+use super::background::{Absent, Job};
+use super::mailbox::{Ending, Letter, Mailbox, Newcomer, Watcher};
+use super::repair::{Faults, build, count};
+use super::room::{Room, abort};
+use super::{Together, farewell};
 
 /// How much battles stand back behind sockets and consensus, in steps of `nice`.
 const WORKER_NICENESS: i32 = 5;
 /// Longest sleep of a worker that waits for nothing.
-const IDLE: Duration = Duration::from_secs(5);
-/// Longest time between two looks at a room: log time is not this machine's, and its home may have moved.
-const LOOK_PERIOD: Duration = Duration::from_secs(1);
+pub(super) const IDLE: Duration = Duration::from_secs(5);
 
 pub(super) struct Worker {
     pub(super) cluster: Cluster,
     pub(super) engines: Engines,
-    runtime: tokio::runtime::Handle,
-    mailbox: Arc<Mailbox>,
+    pub(super) recordings: Arc<Recordings>,
+    pub(super) runtime: tokio::runtime::Handle,
+    pub(super) mailbox: Arc<Mailbox>,
     /// How many rooms there are, for others to read.
     replicas: Arc<AtomicUsize>,
     pub(super) faults: Arc<Faults>,
     together: Together,
     pub(super) rooms: HashMap<RoomId, Room>,
+    /// Rooms that are being replayed, and the queue of the thread that does it.
+    pub(super) absent: HashMap<RoomId, Absent>,
+    pub(super) replays: Option<Sender<Job>>,
     /// By the time at which each is looked at next. One that happened to something meanwhile stands here more than
     /// once, and all but its own time are passed over.
-    looks: BTreeSet<(Instant, RoomId)>,
+    pub(super) looks: BTreeSet<(Instant, RoomId)>,
 }
 
 impl Worker {
@@ -45,6 +50,7 @@ impl Worker {
     pub(super) fn new(
         cluster: &Cluster,
         engines: &Engines,
+        recordings: &Arc<Recordings>,
         mailbox: Arc<Mailbox>,
         replicas: Arc<AtomicUsize>,
         faults: Arc<Faults>,
@@ -53,12 +59,15 @@ impl Worker {
         Self {
             cluster: cluster.clone(),
             engines: engines.clone(),
+            recordings: recordings.clone(),
             runtime: tokio::runtime::Handle::current(),
             mailbox,
             replicas,
             faults,
             together,
             rooms: HashMap::new(),
+            absent: HashMap::new(),
+            replays: None,
             looks: BTreeSet::new(),
         }
     }
@@ -72,13 +81,18 @@ impl Worker {
         let together = self.together.clone();
         let mut touched: Vec<RoomId> = Vec::new();
         loop {
-            self.replicas.store(self.rooms.len(), Ordering::Relaxed);
+            self.replicas.store(self.rooms.len() + self.absent.len(), Ordering::Relaxed);
             let mut patience = IDLE;
             together(&mut || patience = self.look_at_rooms(std::mem::take(&mut touched)));
             self.mailbox.wait(patience);
             #[cfg(feature = "failpoints")]
             fail::fail_point!("battles");
             let Some(delivery) = self.mailbox.take() else { return };
+            for replayed in delivery.replayed {
+                touched.push(replayed.id);
+                let mut replayed = Some(replayed);
+                together(&mut || replayed.take().into_iter().for_each(|it| self.take_back(it)));
+            }
             for (room, letter) in delivery.letters {
                 let mut letter = Some(letter);
                 together(&mut || {
@@ -95,33 +109,54 @@ impl Worker {
         }
     }
 
-    /// Does what a letter says. If replicas are to be compared, this one is before anything is said
-    /// behind its last word.
-    fn follow(&mut self, id: RoomId, letter: Letter, compare: bool) {
-        if let (Some(setup), Some(home)) = (&letter.setup, letter.home) {
-            self.open(id, setup, home, &letter.inputs);
+    /// Does what a letter says, unless its room needs a replay first.
+    fn follow(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
+        if let (Some(setup), Some(home)) = (letter.setup.take(), letter.home)
+            && !self.rooms.contains_key(&id)
+        {
+            // A battle starts with its second input at the earliest. The built-in engine replays in microseconds.
+            let is_slow = letter.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
+            if setup.pack.is_stored() && is_slow {
+                return self.open_in_background(id, (setup, home), letter);
+            }
+            self.open(id, &setup, home, &letter.inputs);
         }
+        let calls_rules = !(letter.inputs.is_empty() && letter.questions.is_empty())
+            || letter.first_heard().is_some();
+        if calls_rules && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold()) {
+            return self.replay_in_background(id, letter);
+        }
+        self.deliver(id, letter, compare);
+    }
+
+    /// Does what a letter says. If replicas are to be compared, this one is before anything is said
+    /// behind its last word. If a repair interrupts it, the rest of the letter waits for the replay.
+    pub(super) fn deliver(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
+        let waiters = std::mem::take(&mut letter.waiters);
         match self.rooms.get_mut(&id) {
             Some(room) => {
                 room.home = letter.home.unwrap_or(room.home);
-                for (number, waiter) in letter.waiters {
+                for (number, waiter) in waiters {
                     room.replica.on_input(number, waiter);
                 }
             }
-            None => letter.waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
+            None => waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
         }
-        self.attach(id, letter.newcomers, &letter.inputs, &letter.causes);
+        self.attach(id, &mut letter);
         for (seat, left) in Seat::BOTH.into_iter().zip(&letter.left) {
             if let Some(room) = self.rooms.get_mut(&id) {
                 left.iter().for_each(|socket| room.replica.detach(seat, socket));
             }
         }
         self.consume(id, &letter.inputs, &letter.causes);
-        for statement in letter.statements {
-            self.compare_with(id, statement);
+        while !letter.statements.is_empty() && !self.needs_replay(id) {
+            self.compare_with(id, letter.statements.remove(0));
         }
         if compare && self.rooms.contains_key(&id) {
             self.catch_up(id);
+        }
+        if self.needs_replay(id) {
+            return self.replay_in_background(id, letter);
         }
         if let Some(ending) = letter.ending {
             self.end(id, ending);
@@ -135,6 +170,10 @@ impl Worker {
         }
     }
 
+    fn needs_replay(&self, id: RoomId) -> bool {
+        self.rooms.get(&id).is_some_and(|room| room.needs_replay)
+    }
+
     fn open(
         &mut self,
         id: RoomId,
@@ -142,12 +181,16 @@ impl Worker {
         home: NodeId,
         inputs: &[NumberedInput],
     ) {
-        if self.rooms.contains_key(&id) {
-            return;
-        }
-        match self.build(id, setup) {
+        match build(&self.engines, id, setup, self.rule_set(id).as_ref(), None) {
             Ok(replica) => {
-                self.rooms.insert(id, Room::new(replica, home));
+                let mut room = Room::new(replica, home);
+                if setup.pack.is_stored()
+                    && home == self.cluster.node()
+                    && self.cluster.read(|machine, _| machine.reports_enabled()).value
+                {
+                    room.recorder = Some(Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX));
+                }
+                self.rooms.insert(id, room);
             }
             Err(reason) => {
                 error!(room.id = %id, %reason, "a battle can't be played here");
@@ -157,24 +200,24 @@ impl Worker {
     }
 
     /// Lets each newcomer watch from behind the input at which it sat down.
-    fn attach(
-        &mut self,
-        id: RoomId,
-        newcomers: [Option<Newcomer>; 2],
-        inputs: &[NumberedInput],
-        causes: &[(u32, Cause)],
-    ) {
-        let seats = Seat::BOTH.into_iter().zip(newcomers);
-        let mut newcomers: Vec<_> = seats.filter_map(|(seat, it)| Some((seat, it?))).collect();
-        newcomers.sort_by_key(|(_, newcomer)| newcomer.after);
-        for (seat, Newcomer { after, is_back, watcher: Watcher { audience, returned } }) in
-            newcomers
-        {
+    fn attach(&mut self, id: RoomId, letter: &mut Letter) {
+        let Letter { newcomers, inputs, causes, .. } = letter;
+        let mut seats = Seat::BOTH;
+        seats.sort_by_key(|seat| newcomers[seat.index()].as_ref().map(|it| it.after));
+        for seat in seats {
+            let Some(Newcomer { after, is_back, watcher }) = newcomers[seat.index()].take() else {
+                continue;
+            };
             if let Some(room) = self.rooms.get_mut(&id).filter(|_| is_back) {
-                room.replica.detach(seat, audience.id());
+                room.replica.detach(seat, watcher.audience.id());
             }
             let before = inputs.partition_point(|input| input.number <= after);
             self.consume(id, &inputs[..before], causes);
+            if self.needs_replay(id) {
+                newcomers[seat.index()] = Some(Newcomer { after, is_back, watcher });
+                return;
+            }
+            let Watcher { audience, returned } = watcher;
             let now = || (self.cluster.log_time(), WallTime(crate::system::random::wall_ms()));
             match self.rooms.get_mut(&id) {
                 Some(room) if !room.ended => {
@@ -218,6 +261,7 @@ impl Worker {
             };
             room.replica.frozen().for_each(again);
         }
+        room.tend_recorder(self.cluster.node(), &self.recordings);
         room.told = room.replica.close();
     }
 
@@ -225,81 +269,6 @@ impl Worker {
         if let Some(mut room) = self.rooms.remove(&id) {
             room.replica.close();
         }
-    }
-
-    /// Proposes ticks, ends and aborts that are due, and shows states again, where something has happened or it is time
-    /// to look; returns how long to sleep at most.
-    fn look_at_rooms(&mut self, touched: Vec<RoomId>) -> Duration {
-        let (now, me) = (self.cluster.log_time(), self.cluster.node());
-        let alone = !self.cluster.has_peers();
-        let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
-        for id in touched.into_iter().chain(self.whose_time_has_come()) {
-            let Some(room) = self.rooms.get_mut(&id) else { continue };
-            if room.is_idle(me) {
-                self.rooms.remove(&id);
-                continue;
-            }
-            room.replica.show_again(now);
-            if room.home == me
-                && !alone
-                && !room.ended
-                && let Some((number, digest)) = room.replica.last_digest()
-                && number > room.stated
-            {
-                room.stated = number;
-                due.push(StateDigest { room: id, number, digest, rebuilt: room.rebuilt }.into());
-            }
-            let rank = if room.home == me {
-                0
-            } else {
-                *rank.get_or_insert_with(|| rank_of(&self.cluster))
-            };
-            let wait = match room.wait(now, rank) {
-                None => LOOK_PERIOD,
-                Some(wait) if wait.is_zero() => {
-                    room.proposed = Some((room.replica.last_input(), Instant::now()));
-                    match room.due(id) {
-                        Some(command) => {
-                            if let Command::FailBattle(failed) = &command {
-                                let record = room.replica.battle().record();
-                                if room.proposed.is_none_or(|(after, _)| after != failed.after) {
-                                    count(&self.faults.failed);
-                                }
-                                failed::keep(self.engines.failures(), id, &failed.why, record);
-                            }
-                            due.push(command);
-                        }
-                        None => broken.push(id),
-                    }
-                    PROPOSE_AGAIN
-                }
-                Some(wait) => wait.min(LOOK_PERIOD),
-            };
-            room.look_at = Instant::now() + wait;
-            self.looks.insert((room.look_at, id));
-        }
-        due.extend(broken.into_iter().filter_map(|id| Some(abort(id, self.last_number(id)?))));
-        for command in due {
-            self.propose(command);
-        }
-        let next = self.looks.first();
-        next.map_or(IDLE, |(at, _)| at.saturating_duration_since(Instant::now()))
-    }
-
-    /// The rooms whose time has come.
-    fn whose_time_has_come(&mut self) -> Vec<RoomId> {
-        let now = Instant::now();
-        let mut rooms = Vec::new();
-        while let Some((at, id)) = self.looks.pop_first() {
-            if at > now {
-                self.looks.insert((at, id));
-                break;
-            }
-            if self.rooms.get(&id).is_some_and(|room| room.look_at == at) {
-                rooms.push(id);
-            }
-        }
-        rooms
     }
 
     /// Proposes without waiting; what does not come through is proposed again while it is still due.
@@ -314,13 +283,14 @@ impl Worker {
     }
 
     /// Number of the last input in the state; `None` if the room is gone.
-    fn last_number(&self, id: RoomId) -> Option<u32> {
+    pub(super) fn last_number(&self, id: RoomId) -> Option<u32> {
         self.cluster.read(|machine, _| machine.room(id).map(|room| room.last_number())).value
     }
 
     /// Brings every replica up to the replicated state, and closes those of rooms that are gone.
     fn compare(&mut self) {
         info!(rooms = self.rooms.len(), "compare battles with the replicated state");
+        self.absent.values_mut().for_each(|absent| absent.missed_comparison = true);
         let ids: Vec<RoomId> = self.rooms.keys().copied().collect();
         for id in ids {
             if !self.catch_up(id) {
@@ -337,7 +307,10 @@ impl Worker {
             room.home = state.home;
         }
         self.consume(id, &state.inputs, &[]);
-        if !state.live {
+        if self.needs_replay(id) {
+            // Once more after the replay.
+            self.mailbox.compare();
+        } else if !state.live {
             self.end(id, Ending { digest: state.digest, audience: Vec::new(), before: None });
         }
         true
@@ -364,12 +337,4 @@ pub(super) struct Missed {
     home: NodeId,
     live: bool,
     digest: Option<Digest>,
-}
-
-/// This node's turn among the live ones, from 1, where it is not the home.
-fn rank_of(cluster: &Cluster) -> u32 {
-    let me = cluster.node();
-    let before =
-        cluster.read(|machine, _| machine.nodes().filter(|node| node.live && node.id < me).count());
-    u32::try_from(before.value).unwrap_or(u32::MAX).saturating_add(1)
 }

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 
 use serde::ser::Error as _;
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::Value as Json;
 use serde_json::value::RawValue;
 use serverv2_machine::Seat;
 
-use super::Event;
+use super::super::delta::Delta;
+use super::super::engine::{TrueEnd, Viewer};
+use super::{Event, Message, OnWire};
 
 /// Who may know of a message.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audience {
     /// Nobody but this player.
     pub only: Option<Seat>,
@@ -49,6 +52,44 @@ impl What {
     /// Whether the use of a skill is over: until they are told so, newer clients keep back what they hear.
     pub fn ends_skill(&self) -> bool {
         self.name() == "SKILL_USE_END"
+    }
+}
+
+impl Message {
+    /// The message as this viewer gets it; `None` if it is not for them. Spectators get only what both players get.
+    pub fn for_viewer<'a>(
+        &'a self,
+        viewer: Viewer,
+        delta: Option<&'a Delta<'a>>,
+    ) -> Option<OnWire<'a>> {
+        match viewer {
+            Viewer::Player(seat) => self.for_seat(seat, delta),
+            Viewer::Observer => Some(self.on_wire(delta)),
+            Viewer::Spectator => {
+                let Audience { only, unheard } = self.audience;
+                let sequence_id = self.sequence_id - unheard.iter().sum::<u64>();
+                only.is_none().then_some(OnWire { message: self, delta, sequence_id })
+            }
+        }
+    }
+
+    /// Adds the true reason to a `BATTLE_END` that names another one. Where clients accept any word, it also replaces the
+    /// `surrender` that stands for it.
+    pub fn name_true_end(&mut self, TrueEnd { reason, fixed_words }: TrueEnd) {
+        if self.event.name() != "BATTLE_END" {
+            return;
+        }
+        let mut named = serde_json::to_value(&self.event).unwrap_or(Json::Null);
+        if named["reason"] == reason {
+            return;
+        }
+        match &mut self.event {
+            What::Own { data, .. } if !fixed_words && named["reason"] == "surrender" => {
+                named["reason"] = reason.into();
+                *data = named.to_string().into();
+            }
+            _ => self.end_reason = Some(reason),
+        }
     }
 }
 

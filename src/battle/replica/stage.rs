@@ -9,12 +9,14 @@ use std::collections::VecDeque;
 use std::slice;
 use std::sync::Arc;
 
-use serverv2_machine::{Digest, Input, LogTime, NumberedInput, RoomId, Seat, SocketId};
+use serde::{Deserialize, Serialize};
+use serverv2_machine::{Digest, Input, LogTime, NanoId, NumberedInput, RoomId, Seat, SocketId};
+use sha2::digest::common::hazmat::SerializableState as _;
 use sha2::{Digest as _, Sha256};
 
 use super::super::delta::Delta;
-use super::super::engine::{ClockSnapshot, Sink, TimerPhase, Viewer, Visible};
-use super::super::message::Message;
+use super::super::engine::{ClockSnapshot, Sink, TimerPhase, TrueEnd, Viewer, Visible};
+use super::super::message::{self, Message, What};
 use super::super::view::View;
 use super::{Audience, OnMessage, of_seat};
 
@@ -61,6 +63,17 @@ pub(super) struct Stage {
     messages: u64,
     /// Of each pet the last one, oldest first; at most [`SKILL_ENDS_MAX`].
     skill_ends: VecDeque<Message>,
+    /// Why the server ends the battle, once it does.
+    true_end: Option<TrueEnd>,
+}
+
+/// The part of a stage that belongs in a checkpoint.
+#[derive(Serialize, Deserialize)]
+pub(super) struct SavedStage {
+    events: Vec<u8>,
+    messages: u64,
+    /// Number, battle id, data and audience of each.
+    skill_ends: Vec<(u64, NanoId, Arc<str>, message::Audience)>,
 }
 
 impl Viewpoint {
@@ -84,8 +97,37 @@ impl Stage {
         Digest(self.events.clone().finalize().into())
     }
 
-    pub(super) fn observe(&mut self, viewer: Viewer, tell: OnMessage) {
-        self.observer = Some(Observer { viewer, tell, seen: None });
+    pub(super) fn observe(&mut self, viewer: Viewer, tell: OnMessage, state: &dyn Visible) {
+        let seen = (self.messages > 0).then(|| state.look(viewer));
+        self.observer = Some(Observer { viewer, tell, seen });
+    }
+
+    pub(super) fn stop_observing(&mut self) {
+        self.observer = None;
+    }
+
+    /// Only scripted battles are saved.
+    pub(super) fn save(&self) -> SavedStage {
+        let saved = |end: &Message| match &end.event {
+            What::Own { data, .. } => {
+                Some((end.sequence_id, end.battle_id, data.clone(), end.audience))
+            }
+            What::Pets(_) => None,
+        };
+        let skill_ends = self.skill_ends.iter().filter_map(saved).collect();
+        SavedStage { events: self.events.serialize().to_vec(), messages: self.messages, skill_ends }
+    }
+
+    pub(super) fn load(&mut self, saved: SavedStage) -> Result<(), String> {
+        let events = saved.events[..].try_into().ok().and_then(|it| Sha256::deserialize(it).ok());
+        self.events = events.ok_or("its digest can't be read")?;
+        self.messages = saved.messages;
+        let end = |(sequence_id, battle_id, data, audience)| {
+            let event = What::Own { kind: "SKILL_USE_END".into(), data };
+            Message { sequence_id, battle_id, event, audience, end_reason: None }
+        };
+        self.skill_ends = saved.skill_ends.into_iter().map(end).collect();
+        Ok(())
     }
 
     pub(super) fn is_watched(&self) -> bool {
@@ -103,16 +145,17 @@ impl Stage {
         &mut self,
         (room, seat): (RoomId, Seat),
         audience: Arc<dyn Audience>,
-        view: View,
+        state: &dyn Visible,
         heard: u32,
         returned: Option<(LogTime, [ClockSnapshot; 2])>,
     ) {
+        let view = || state.look(Viewer::Player(seat));
         if let Some((_, clocks)) = &returned {
             // A page keeps back what it is told from a skill's use to its end, which may have been lost.
             for end in self.skill_ends.iter().filter_map(|end| end.for_seat(seat, None)) {
                 audience.battle_event(&end);
             }
-            audience.returned(room, &view, clocks);
+            audience.returned(room, &view(), clocks);
         }
         let (frozen, clock) = match returned {
             Some((shown, clocks)) => {
@@ -120,7 +163,7 @@ impl Stage {
             }
             None => (None, None),
         };
-        let seen = (self.messages > 0).then_some(view);
+        let seen = (self.messages > 0).then(view);
         let told = self.messages;
         self.viewpoints[seat.index()] =
             Some(Viewpoint { audience, seen, told, heard, clock, frozen });
@@ -216,11 +259,19 @@ impl Stage {
 }
 
 impl Sink for Stage {
-    fn message(&mut self, message: Message, state: &dyn Visible) {
+    fn ending(&mut self, end: TrueEnd) {
+        self.true_end = Some(end);
+    }
+
+    fn message(&mut self, mut message: Message, state: &dyn Visible) {
         self.messages += 1;
         let account = serde_json::to_vec(&message.on_wire(None))
             .expect("messages have only texts and numbers");
         self.events.update(account);
+        // After the digest, which must equal that of older builds.
+        if let Some(end) = self.true_end {
+            message.name_true_end(end);
+        }
         for seat in Seat::BOTH {
             let Some(viewpoint) = &mut self.viewpoints[seat.index()] else { continue };
             if viewpoint.told >= self.messages {
@@ -245,10 +296,14 @@ impl Sink for Stage {
             #[cfg(feature = "failpoints")]
             fail::fail_point!("told");
         }
-        if let Some(observer) = &mut self.observer {
+        if let Some(observer) = &mut self.observer
+            && message.for_viewer(observer.viewer, None).is_some()
+        {
             let view = state.look(observer.viewer);
             let change = Delta::of(observer.seen.as_ref(), &view);
-            (observer.tell)(&message.on_wire(change.as_ref()));
+            if let Some(message) = message.for_viewer(observer.viewer, change.as_ref()) {
+                (observer.tell)(&message);
+            }
             observer.seen = Some(view);
         }
         if message.event.ends_skill() {
@@ -257,7 +312,10 @@ impl Sink for Stage {
     }
 
     fn viewers(&self) -> Vec<Viewer> {
-        let seats = Seat::BOTH.into_iter().filter(|seat| self.viewpoints[seat.index()].is_some());
+        let hears = |viewpoint: &Viewpoint| viewpoint.told <= self.messages;
+        let seats = Seat::BOTH
+            .into_iter()
+            .filter(|seat| self.viewpoints[seat.index()].as_ref().is_some_and(hears));
         let seats = seats.map(Viewer::Player);
         seats.chain(self.observer.as_ref().map(|observer| observer.viewer)).collect()
     }

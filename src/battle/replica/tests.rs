@@ -101,7 +101,7 @@ fn replica(engines: &Engines) -> Replica {
 
 fn replica_of(engines: &Engines, setup: BattleSetup) -> Replica {
     let engine = engines.get(&setup.pack).expect("the starter pack");
-    Replica::new("r".repeat(21).parse().unwrap(), Arc::new(setup), engine.as_ref()).unwrap()
+    Replica::new("r".repeat(21).parse().unwrap(), Arc::new(setup), None, engine.as_ref()).unwrap()
 }
 
 /// Somebody does something every 300 ms.

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serverv2_rules::record::{Deed, Moment, Played, RECORD_FORMAT, Record, Step};
 use serverv2_rules::{Order, Pool};
 
 /// See the module's text.
-#[derive(Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Diary {
     start: Option<Moment>,
     steps: Vec<Step>,
@@ -26,10 +27,14 @@ impl Diary {
                 (*seat, Deed::Choose(choice))
             }
             Order::Timeout { seat } => (*seat, Deed::Timeout(true)),
-            Order::Leave { seat } => (*seat, Deed::Leave(true)),
+            Order::Leave { seat, .. } => (*seat, Deed::Leave(true)),
             Order::Look | Order::Team { .. } => return,
         };
-        self.steps.push(Step { moment, seat, deed });
+        let reason = match order {
+            Order::Leave { reason, .. } => Some((*reason).to_owned()),
+            _ => None,
+        };
+        self.steps.push(Step { moment, seat, deed, reason });
     }
 
     /// All of it; nothing before the battle has begun.
@@ -45,6 +50,7 @@ impl Diary {
             rules: Played::from(&**pool.bundle()),
             seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             players: serde_json::from_str(players.get()).ok()?,
+            rule_set: None,
             start: self.start?,
             steps: self.steps.clone(),
             fault: fault.map(str::to_owned),

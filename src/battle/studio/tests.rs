@@ -115,7 +115,7 @@ impl Table {
             wall: WallTime(1_000_000),
         };
         let room = "r".repeat(21).parse().unwrap();
-        let mut replica = Replica::new(room, Arc::new(setup), &engine).unwrap();
+        let mut replica = Replica::new(room, Arc::new(setup), None, &engine).unwrap();
         let clients = [Client::new("a"), Client::new("b")];
         for (seat, client) in Seat::BOTH.into_iter().zip(&clients) {
             replica.attach(seat, client.clone(), None);

@@ -18,12 +18,13 @@ macro_rules! report_columns {
          floor(extract(epoch from started_at) * 1000)::bigint, \
          floor(extract(epoch from coalesce(created_at, started_at)) * 1000)::bigint, \
          floor(extract(epoch from ended_at) * 1000)::bigint, coalesce(duration_seconds, 1)::bigint, \
-         winner_id, battle_result::text, end_reason::text, coalesce(metadata, '{}')::text"
+         winner_id, battle_result::text, end_reason::text, coalesce(metadata, '{}')::text, \
+         metadata ->> 'endReason'"
     };
 }
 
 /// How many these are.
-const COLUMNS: usize = 13;
+const COLUMNS: usize = 14;
 
 fn report_of(row: &Row) -> Result<Report, Trouble> {
     let text = |column| Ok::<String, Trouble>(row.try_get(column)?);
@@ -42,7 +43,7 @@ fn report_of(row: &Row) -> Result<Report, Trouble> {
         started: time(5)?,
         created: time(6)?,
         result: text(10)?.into(),
-        reason: text(11)?.into(),
+        reason: Report::reason_from_column(text(11)?, row.try_get(13)?).into(),
         metadata: Metadata::Stored(raw(text(12)?, "{}")),
     })
 }

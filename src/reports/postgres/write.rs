@@ -4,7 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
-use serverv2_machine::{PlayerId, ReportEnd, ReportResult, ReportRow, Seat, WhyMissing};
+use serverv2_machine::{
+    PlayerId, ReportDetails, ReportEnd, ReportResult, ReportRow, Seat, WhyMissing,
+};
 
 use crate::records::postgres::pool::{Pool, Work};
 use crate::records::postgres::trouble::Trouble;
@@ -50,7 +52,7 @@ pub(super) async fn open(pool: &Arc<Pool>, row: &ReportRow) -> Result<(), Troubl
     ensure_players(&mut work, row, "update set last_login_at = now()").await?;
     let mut opened = row.clone();
     opened.end = None;
-    let report = Report::from(opened);
+    let report = Report::of(&opened, &ReportDetails::default());
     let [a, b] = &report.sides;
     let sql = "insert into battle_records (id, player_a_id, player_a_name, player_b_id, player_b_name, \
                started_at, battle_result, end_reason, metadata) \
@@ -64,8 +66,8 @@ pub(super) async fn open(pool: &Arc<Pool>, row: &ReportRow) -> Result<(), Troubl
         (&b.name).into(),
         seconds(report.started.0).into(),
         (&*report.result).into(),
-        (&*report.reason).into(),
-        metadata(row, None, None).into(),
+        report.reason_in_column().into(),
+        metadata(&report, None, None).into(),
     ];
     work.run(sql, &values).await?;
     work.commit().await?;
@@ -74,13 +76,13 @@ pub(super) async fn open(pool: &Arc<Pool>, row: &ReportRow) -> Result<(), Troubl
 
 pub(super) async fn close(
     pool: &Arc<Pool>,
-    row: &ReportRow,
+    (row, details): (&ReportRow, &ReportDetails),
     body: Result<Option<&ReportBody>, WhyMissing>,
     fault: Option<&str>,
 ) -> Result<Written, Trouble> {
     // Who asks has seen to it that there is an end.
     let Some(end) = row.end else { return Ok(Written::Before) };
-    let report = Report::from(row.clone());
+    let report = Report::of(row, details);
     let [a, b] = &report.sides;
     let winner = report.winner.map(|side| &*report.sides[side].player);
     let why = body.as_ref().err().copied();
@@ -109,8 +111,8 @@ pub(super) async fn close(
         (&b.name).into(),
         seconds(report.started.0).into(),
         (&*report.result).into(),
-        (&*report.reason).into(),
-        metadata(row, why, fault).into(),
+        report.reason_in_column().into(),
+        metadata(&report, why, fault).into(),
         seconds(end.at.0).into(),
         i32::try_from(end.seconds).unwrap_or(i32::MAX).into(),
         winner.into(),
@@ -157,18 +159,21 @@ async fn count(work: &mut Work, players: [PlayerId; 2], end: ReportEnd) -> Resul
 }
 
 /// As the routes print that of an embedded report.
-fn metadata(row: &ReportRow, why: Option<WhyMissing>, fault: Option<&str>) -> String {
-    let room = match Report::from(row.clone()).metadata {
-        Metadata::Ours { room, .. } => room,
-        Metadata::Stored(_) => row.room.to_string(),
+fn metadata(report: &Report, why: Option<WhyMissing>, fault: Option<&str>) -> String {
+    let (room, true_reason) = match &report.metadata {
+        Metadata::Ours { room, true_reason, .. } => (room, true_reason),
+        Metadata::Stored(stored) => return stored.get().to_owned(),
     };
-    let missing = why.map(|why| format!("missing: {why}"));
-    match fault.map(rules_failed).or(missing) {
+    let mut metadata = json!({"battleId": room});
+    if let Some(why) = fault.map(rules_failed).or_else(|| why.map(|why| format!("missing: {why}")))
+    {
         // A `jsonb` takes no character 0, which an exception may quote.
-        Some(why) => json!({"battleId": room, "battleMessages": why.replace('\0', "\u{fffd}")}),
-        None => json!({"battleId": room}),
+        metadata["battleMessages"] = why.replace('\0', "\u{fffd}").into();
     }
-    .to_string()
+    if let Some(reason) = true_reason {
+        metadata["endReason"] = reason.as_str().into();
+    }
+    metadata.to_string()
 }
 
 /// A `jsonb` can hold any text but the character 0, which a team's names may contain: another one that

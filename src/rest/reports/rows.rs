@@ -72,6 +72,8 @@ enum MetadataRow<'a> {
         /// Says why there are none, or not yet; an addition of ours.
         #[serde(skip_serializing_if = "Option::is_none")]
         battle_messages: Option<&'a str>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        end_reason: Option<&'a str>,
     },
     Stored(&'a RawValue),
 }
@@ -79,7 +81,8 @@ enum MetadataRow<'a> {
 impl<'a> MetadataRow<'a> {
     fn of(metadata: &'a Metadata, has_body: bool) -> Self {
         match metadata {
-            Metadata::Ours { room, without_messages } => Self::Ours {
+            Metadata::Ours { room, true_reason, without_messages } => Self::Ours {
+                end_reason: true_reason.as_deref(),
                 battle_id: room,
                 battle_messages: without_messages.as_deref().filter(|_| !has_body),
             },

@@ -1,0 +1,112 @@
+//! Looks at a worker's rooms and proposes what is due: ticks, ends, aborts, digests and checkpoints.
+
+use std::cell::LazyCell;
+use std::time::{Duration, Instant};
+
+use serverv2_machine::{Command, RoomId, SCRIPTED_LEVEL, StateDigest};
+use serverv2_raft::Cluster;
+
+use super::failed;
+use super::mailbox::Letter;
+use super::repair::count;
+use super::room::{PROPOSE_AGAIN, abort};
+use super::worker::{IDLE, Worker};
+
+/// Longest time between two looks at a room: log time is not this machine's, and its home may have moved.
+const LOOK_PERIOD: Duration = Duration::from_secs(1);
+
+impl Worker {
+    /// Proposes ticks, ends and aborts that are due, and shows states again, where something has happened or it is time
+    /// to look; returns how long to sleep at most.
+    pub(super) fn look_at_rooms(&mut self, touched: Vec<RoomId>) -> Duration {
+        let cluster = self.cluster.clone();
+        let (now, me) = (cluster.log_time(), cluster.node());
+        let level = LazyCell::new(|| cluster.read(|machine, _| machine.level()).value);
+        let alone = !self.cluster.has_peers();
+        let (mut due, mut broken, mut rank) = (Vec::new(), Vec::new(), None);
+        for id in touched.into_iter().chain(self.whose_time_has_come()) {
+            let Some(room) = self.rooms.get_mut(&id) else { continue };
+            if room.needs_replay {
+                self.replay_in_background(id, Letter::default());
+                continue;
+            }
+            if room.is_idle(me) {
+                self.rooms.remove(&id);
+                continue;
+            }
+            room.replica.show_again(now);
+            room.tend_recorder(me, &self.recordings);
+            if room.home == me && room.replica.setup().pack.is_stored() && *level >= SCRIPTED_LEVEL
+            {
+                due.extend(room.checkpoint(id));
+            }
+            if room.home == me
+                && !alone
+                && !room.ended
+                && let Some((number, digest)) = room.replica.last_digest()
+                && number > room.stated
+            {
+                room.stated = number;
+                due.push(StateDigest { room: id, number, digest, rebuilt: room.rebuilt }.into());
+            }
+            let rank = if room.home == me {
+                0
+            } else {
+                *rank.get_or_insert_with(|| rank_of(&self.cluster))
+            };
+            let wait = match room.wait(now, rank) {
+                None => LOOK_PERIOD,
+                Some(wait) if wait.is_zero() => {
+                    room.proposed = Some((room.replica.last_input(), Instant::now()));
+                    match room.due(id, *level) {
+                        Some(command) => {
+                            if let Command::FailBattle(failed) = &command {
+                                let record = room.replica.battle().record();
+                                if room.proposed.is_none_or(|(after, _)| after != failed.after) {
+                                    count(&self.faults.failed);
+                                }
+                                failed::keep(self.engines.failures(), id, &failed.why, record);
+                            }
+                            due.push(command);
+                        }
+                        None => broken.push(id),
+                    }
+                    PROPOSE_AGAIN
+                }
+                Some(wait) => wait.min(LOOK_PERIOD),
+            };
+            room.look_at = Instant::now() + wait;
+            self.looks.insert((room.look_at, id));
+        }
+        due.extend(broken.into_iter().filter_map(|id| Some(abort(id, self.last_number(id)?))));
+        for command in due {
+            self.propose(command);
+        }
+        let next = self.looks.first();
+        next.map_or(IDLE, |(at, _)| at.saturating_duration_since(Instant::now()))
+    }
+
+    /// The rooms whose time has come.
+    fn whose_time_has_come(&mut self) -> Vec<RoomId> {
+        let now = Instant::now();
+        let mut rooms = Vec::new();
+        while let Some((at, id)) = self.looks.pop_first() {
+            if at > now {
+                self.looks.insert((at, id));
+                break;
+            }
+            if self.rooms.get(&id).is_some_and(|room| room.look_at == at) {
+                rooms.push(id);
+            }
+        }
+        rooms
+    }
+}
+
+/// This node's turn among the live ones, from 1, where it is not the home.
+fn rank_of(cluster: &Cluster) -> u32 {
+    let me = cluster.node();
+    let before =
+        cluster.read(|machine, _| machine.nodes().filter(|node| node.live && node.id < me).count());
+    u32::try_from(before.value).unwrap_or(u32::MAX).saturating_add(1)
+}

@@ -1,0 +1,104 @@
+//! Records a battle for its report: all messages and the last state, with nothing hidden.
+//!
+//! A scripted battle is recorded by its home while it is played, because a replay would cost as much CPU as the battle.
+//! The report is rendered by a replay only if there is no such recording, for example after a failover.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serverv2_machine::{Digest, RoomId};
+
+use super::engine::Viewer;
+use super::replica::Replica;
+
+/// Key in a scripted battle's last state that holds everything needed to replay it.
+pub const RECORD_KEY: &str = "$record";
+/// Bytes of messages recorded of a live battle; a longer one is rendered by a replay.
+pub(super) const LIVE_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// Bytes of finished recordings that wait for the renderer; the oldest are dropped.
+const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
+
+/// Collects a replica's messages as a JSON array.
+pub struct Recorder {
+    messages: Arc<Mutex<Vec<u8>>>,
+    bytes_max: usize,
+}
+
+/// A recorded battle, as JSON.
+pub struct Recording {
+    /// An array of the messages.
+    pub messages: Vec<u8>,
+    /// The state after them.
+    pub state: Vec<u8>,
+}
+
+impl Recorder {
+    /// Records a replica that has not started, from message number `from` on and up to `bytes_max`.
+    pub fn start(replica: &mut Replica, from: u64, bytes_max: usize) -> Self {
+        let messages = Arc::new(Mutex::new(vec![b'[']));
+        let (shared, mut number) = (messages.clone(), 0);
+        replica.observe(Box::new(move |message| {
+            let mut text = shared.lock();
+            number += 1;
+            if number <= from || text.len() > bytes_max {
+                return;
+            }
+            if text.len() > 1 {
+                text.push(b',');
+            }
+            // Writing JSON values into memory can't fail.
+            let _ = serde_json::to_writer(&mut *text, message);
+        }));
+        Self { messages, bytes_max }
+    }
+
+    /// Whether it has passed its limit and misses messages.
+    pub fn is_full(&self) -> bool {
+        self.messages.lock().len() > self.bytes_max
+    }
+
+    /// Stops recording; `None` if it is full.
+    pub fn finish(self, replica: &mut Replica) -> Option<Recording> {
+        replica.stop_observing();
+        if self.is_full() {
+            return None;
+        }
+        let mut messages = std::mem::take(&mut *self.messages.lock());
+        messages.push(b']');
+        let view = replica.battle().look(Viewer::Observer);
+        let Some(record) = replica.battle().record() else {
+            return Some(Recording { messages, state: serde_json::to_vec(&view).ok()? });
+        };
+        let mut state = serde_json::to_value(&view).ok()?;
+        if let Some(state) = state.as_object_mut() {
+            state.insert(RECORD_KEY.into(), serde_json::from_str(&record).ok()?);
+        }
+        Some(Recording { messages, state: serde_json::to_vec(&state).ok()? })
+    }
+}
+
+/// Finished recordings on their way from the battle workers to the renderer, oldest first.
+#[derive(Default)]
+pub struct Recordings(Mutex<VecDeque<(RoomId, Digest, Recording)>>);
+
+impl Recordings {
+    /// Adds the recording of a battle whose messages have this digest.
+    pub fn put(&self, room: RoomId, digest: Digest, recording: Recording) {
+        let mut waiting = self.0.lock();
+        waiting.push_back((room, digest, recording));
+        let size = |(_, _, it): &(RoomId, Digest, Recording)| it.messages.len() + it.state.len();
+        let mut bytes: usize = waiting.iter().map(size).sum();
+        while bytes > WAITING_BYTES_MAX {
+            bytes -= waiting.pop_front().as_ref().map_or(bytes, size);
+        }
+    }
+
+    /// Takes a room's recording, if it has the digest that the Raft log recorded.
+    pub fn take(&self, room: RoomId, digest: Digest) -> Option<Recording> {
+        let mut waiting = self.0.lock();
+        let at = waiting.iter().position(|(of, ..)| *of == room)?;
+        let (_, own, recording) = waiting.remove(at)?;
+        (own == digest).then_some(recording)
+    }
+}
