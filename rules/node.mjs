@@ -23,10 +23,13 @@ export class Runtime {
 
   constructor(source, name = 'rules.js') {
     this.#run(file('globals.js'), 'globals.js');
-    this.#host = this.#run(file('host.js'), 'host.js');
+    const environment = this.#run(file('environment.js'), 'environment.js');
+    const contract = this.#run(file('contract.js'), 'contract.js')(environment);
+    this.#host = this.#run(file('host.js'), 'host.js')(environment, contract);
     this.#run('var module = { exports: {} }, exports = module.exports;', 'start');
     this.#run(source, name);
-    this.about = JSON.parse(this.#host.load(this.#run('[module.exports, globalThis.rules]', 'exports')));
+    const exported = "[module.exports, globalThis.rules, typeof rules === 'undefined' ? undefined : rules]";
+    this.about = JSON.parse(this.#host.load(this.#run(exported, 'exports')));
   }
 
   #run(source, filename) {
@@ -36,14 +39,23 @@ export class Runtime {
   /** One call; `request` is as `host.js` reads it. Throws what the rules threw. */
   async call(request) {
     this.#host.enter(JSON.stringify({ views: [], ...request }));
-    await new Promise((done) => {
-      setImmediate(done);
-    });
-    const answer = JSON.parse(this.#host.leave());
+    let text = null;
+    while (text === null) {
+      await new Promise((done) => {
+        setImmediate(done);
+      });
+      text = this.#host.leave();
+    }
+    const answer = JSON.parse(text);
     if (answer.fault !== undefined) {
       throw Object.assign(new Error(answer.fault), { stack: answer.stack, log: answer.log });
     }
     return answer;
+  }
+
+  /** Frees a battle's state. @param {number} battle */
+  forget(battle) {
+    this.#host.forget(battle);
   }
 
   /** Begins a battle. */

@@ -26,7 +26,7 @@ class Battle {
   }
 
   ask(op, more) {
-    return runtime.call({ op, battle: this.number, seed: seedOf(this.#seed, this.#input), now: 0, ...more });
+    return runtime.call({ op, battle: this.number, seed: seedOf(this.#seed, this.#input), now: 0, lazy: true, ...more });
   }
 
   async start() {
@@ -60,7 +60,7 @@ async function play() {
       course.choices += open.length;
       for (const battle of open.filter(({ answer }) => answer.end)) {
         course.wins[battle.answer.end.winner ?? 2] += 1;
-        await battle.ask('drop');
+        runtime.forget(battle.number);
       }
       open = open.filter(({ answer }) => !answer.end);
     }

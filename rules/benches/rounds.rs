@@ -156,7 +156,14 @@ impl Battle {
         let players = to_raw_value(&[player(0), player(1)]).expect("it is JSON");
         let seed = [number.to_le_bytes()[0]; 16];
         let mut desk = pool.desk();
-        let answer = ask(&mut desk, &seed, 1, &Order::Start { players: &players }, &[])?;
+        let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("it is JSON");
+        let answer = ask(
+            &mut desk,
+            &seed,
+            1,
+            &Order::Start { players: &players, rule_set: &rule_set },
+            &[],
+        )?;
         Ok(Self { desk, input: 1, seed, drawn: number, answer })
     }
 
@@ -185,5 +192,5 @@ fn ask(
     views: &[Viewer],
 ) -> Result<Answer, Fault> {
     let seed = seed_of(seed, input);
-    desk.ask(order, &Moment { seed: &seed, now: 0, views, state: false, check: false })
+    desk.ask(order, &Moment { seed: &seed, now: 0, views, state: false, check: false, lazy: true })
 }

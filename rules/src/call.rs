@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value as Json;
 use serde_json::value::RawValue;
+
+use crate::change::Change;
 
 /// Who looks at a battle, as rules know it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -46,6 +48,8 @@ pub enum Order<'a> {
     Start {
         /// As the rules get them.
         players: &'a RawValue,
+        /// `{"id": …, "settings": {…}}`.
+        rule_set: &'a RawValue,
     },
     /// A player has chosen; what he chose must be among what he was offered.
     Choose {
@@ -63,6 +67,8 @@ pub enum Order<'a> {
     Leave {
         /// Who.
         seat: usize,
+        /// `surrender`, `total_time_timeout` or `disconnect`.
+        reason: &'a str,
     },
     /// Nothing happens: only an answer is wanted.
     Look,
@@ -70,6 +76,8 @@ pub enum Order<'a> {
     Team {
         /// Any JSON.
         team: &'a RawValue,
+        /// The rule set that the team is to play in.
+        rule_set: &'a RawValue,
     },
 }
 
@@ -86,13 +94,16 @@ pub struct Answer {
     #[serde(default)]
     pub end: Option<End>,
     /// The views that were asked for, by [`Viewer::name`].
-    #[serde(default)]
+    #[serde(default, deserialize_with = "by_viewer")]
     pub views: BTreeMap<String, Json>,
     /// What is wrong with the team that was asked about.
     #[serde(default)]
     pub refused: Option<String>,
     /// What the rules wrote to the console.
     pub log: Vec<String>,
+    /// Probable mistakes in what the rules returned, each naming the function. The battle can go on.
+    #[serde(default)]
+    pub warnings: Vec<String>,
     /// The whole state, if it was asked for.
     #[serde(default)]
     pub state: Option<Box<RawValue>>,
@@ -114,9 +125,28 @@ pub struct Told {
     pub kind: String,
     /// More of it.
     pub data: Box<RawValue>,
-    /// The views at that moment, if the rules want it so.
-    #[serde(default)]
+    /// The views at that moment, of the viewers for whom the rules wanted a whole one.
+    #[serde(default, deserialize_with = "some_by_viewer")]
     pub views: Option<BTreeMap<String, Json>>,
+    /// How the views of other viewers changed, according to the rules.
+    #[serde(default, deserialize_with = "by_viewer")]
+    pub changes: BTreeMap<String, Vec<Change>>,
+}
+
+/// Leaves out a viewer whose value is nested too deeply to parse, so that it does not fail the whole answer.
+fn by_viewer<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+    from: D,
+) -> Result<BTreeMap<String, T>, D::Error> {
+    let texts = BTreeMap::<String, &RawValue>::deserialize(from)?.into_iter();
+    Ok(texts
+        .filter_map(|(name, text)| Some((name, serde_json::from_str(text.get()).ok()?)))
+        .collect())
+}
+
+fn some_by_viewer<'de, D: Deserializer<'de>>(
+    from: D,
+) -> Result<Option<BTreeMap<String, Json>>, D::Error> {
+    by_viewer(from).map(Some)
 }
 
 impl Told {
@@ -155,6 +185,10 @@ pub struct About {
     pub leave: bool,
     /// `message` if clients get the state with each message, `choice` if with each choice.
     pub views: String,
+    /// Whether it has `save` and `load`.
+    pub saves: bool,
+    /// Probable mistakes in what it exports. It can be played all the same.
+    pub warnings: Vec<String>,
     /// What it wrote to the console while it was loaded.
     #[serde(default)]
     pub log: Vec<String>,

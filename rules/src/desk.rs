@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 
 use crate::call::{Answer, Fault, Order, Viewer};
 use crate::pool::{Pool, Post};
@@ -12,8 +13,12 @@ use crate::runner::Lost;
 
 /// How much longer what has happened before may take when it is asked again: it has been judged.
 const AGAIN: u32 = 10;
-/// Runners that may go while they compute the same call; then it is the call's fault.
-const TRIES: u32 = 2;
+/// Runners that may die or hang during one request, all but the first with no other battle; then the battle is blamed.
+const TRIES: u32 = 3;
+/// Runners that one request may lose for any reason, including the faults of other battles.
+const LOSSES_MAX: u32 = 12;
+/// A battle that holds more than this fraction of a runner's memory is rebuilt in a runner of its own.
+const LARGE_DIVISOR: usize = 4;
 
 /// What else a call has to bring, and what is wanted with its answer.
 #[derive(Clone, Debug, Serialize)]
@@ -28,30 +33,45 @@ pub struct Moment<'a> {
     pub state: bool,
     /// Whether the author's own checks are wanted.
     pub check: bool,
+    /// Set by the server, not by author tools. Skips views that no message needs, the choices of an [`Order::Look`] and the
+    /// search for values that JSON loses. Except in a look, a view that fails is left out and does not fail the call.
+    pub lazy: bool,
 }
 
 #[derive(Serialize)]
-struct Request<'a> {
+struct Request<'a, O> {
     #[serde(flatten)]
-    order: &'a Order<'a>,
+    order: &'a O,
     battle: u64,
     #[serde(flatten)]
     moment: &'a Moment<'a>,
 }
 
-/// See the module's text.
+/// Requests that move a battle's state out of a runner and back in.
+#[derive(Serialize)]
+#[serde(tag = "op", rename_all = "lowercase")]
+enum Checkpoint<'a> {
+    Save,
+    Load { saved: &'a RawValue },
+}
+
+/// A handle on one battle in a pool of runners.
 pub struct Desk {
     pool: Arc<Pool>,
     battle: u64,
     post: Option<Arc<Post>>,
-    /// What was asked and may have changed something.
+    /// What was asked since the last save and may have changed something.
     past: Vec<Box<str>>,
     longest: Duration,
+    cpu: Duration,
+    /// Bytes by which its calls have grown the current runner's heap: an estimate of the battle's size.
+    heap: usize,
 }
 
 impl Desk {
     pub(crate) fn new(pool: Arc<Pool>, battle: u64) -> Self {
-        Self { pool, battle, post: None, past: Vec::new(), longest: Duration::from_secs(1) }
+        let (longest, cpu) = (Duration::from_secs(1), Duration::ZERO);
+        Self { pool, battle, post: None, past: Vec::new(), longest, cpu, heap: 0 }
     }
 
     /// How long one call may compute.
@@ -59,9 +79,25 @@ impl Desk {
         self.longest = longest;
     }
 
+    /// CPU time that this battle's calls have taken in runners, including replays.
+    pub fn cpu(&self) -> Duration {
+        self.cpu
+    }
+
     /// Asks the rules. After a [`Fault`] the battle's state is unknown, and it can't go on.
     pub fn ask(&mut self, order: &Order<'_>, moment: &Moment<'_>) -> Result<Answer, Fault> {
-        self.ask_for(order, moment)
+        let answer: Answer = self.ask_for(order, moment)?;
+        let needs_views = !self.past.is_empty()
+            && !matches!(order, Order::Team { .. })
+            && (!moment.lazy || matches!(order, Order::Look));
+        match moment.views.iter().find(|viewer| !answer.views.contains_key(viewer.name())) {
+            Some(viewer) if needs_views => Err(Fault::Thrown {
+                message: format!("what view() gives for {} is nested too deeply", viewer.name()),
+                stack: String::new(),
+                log: answer.log,
+            }),
+            _ => Ok(answer),
+        }
     }
 
     /// The same, for as much of an [`Answer`] as somebody wants to read, in the form that he likes best.
@@ -70,34 +106,97 @@ impl Desk {
         order: &Order<'_>,
         moment: &Moment<'_>,
     ) -> Result<A, Fault> {
-        let unreadable = |error: serde_json::Error| Fault::Gone(format!("can't be asked: {error}"));
-        let request = Request { order, battle: self.battle, moment };
-        let text = serde_json::to_string(&request).map_err(unreadable)?;
-        let answer = self.insist(&text)?;
+        let answer = self.insist(&self.request(order, moment)?)?;
         if !matches!(order, Order::Look | Order::Team { .. }) {
-            // Nobody looks when it is asked again.
-            let quiet = Moment { views: &[], state: false, check: false, ..*moment };
-            let again = Request { order, battle: self.battle, moment: &quiet };
-            self.past.push(serde_json::to_string(&again).map_err(unreadable)?.into());
+            self.past.push(self.request_for_replay(order, moment)?);
         }
         Ok(answer)
     }
 
+    /// Takes a checkpoint, from which this desk recovers from now on. `None` if the rules have no `save` or it declines.
+    /// The battle can go on after a fault.
+    pub fn save(&mut self, moment: &Moment<'_>) -> Result<Option<Box<RawValue>>, Fault> {
+        #[derive(Deserialize)]
+        struct Saved {
+            saved: Option<Box<RawValue>>,
+        }
+        if !self.pool.about().saves || self.past.is_empty() {
+            return Ok(None);
+        }
+        let Saved { saved } = self.insist(&self.request(&Checkpoint::Save, moment)?)?;
+        if let Some(saved) = &saved {
+            self.past = vec![self.request_for_replay(&Checkpoint::Load { saved }, moment)?];
+        }
+        Ok(saved)
+    }
+
+    /// Continues a battle from a checkpoint, in place of [`Order::Start`]. The answer has no messages.
+    pub fn load(&mut self, saved: &RawValue, moment: &Moment<'_>) -> Result<Answer, Fault> {
+        let order = Checkpoint::Load { saved };
+        self.past.clear();
+        let answer = self.insist(&self.request(&order, moment)?)?;
+        self.past.push(self.request_for_replay(&order, moment)?);
+        Ok(answer)
+    }
+
+    /// Whether the next call would have to replay the battle first because its runner is gone. Never waits for a runner.
+    pub fn is_cold(&self) -> bool {
+        !self.past.is_empty() && self.post.as_ref().is_none_or(|post| post.is_gone())
+    }
+
+    /// Replays the battle in another runner if its own is gone.
+    pub fn warm_up(&mut self) -> Result<(), Fault> {
+        self.with_retries(|_, _| Ok(Ok(())))
+    }
+
+    fn request(&self, order: &impl Serialize, moment: &Moment<'_>) -> Result<String, Fault> {
+        serde_json::to_string(&Request { order, battle: self.battle, moment })
+            .map_err(|error| Fault::Gone(format!("can't be asked: {error}")))
+    }
+
+    /// The same request without views and checks: nobody looks at a replay.
+    fn request_for_replay(
+        &self,
+        order: &impl Serialize,
+        moment: &Moment<'_>,
+    ) -> Result<Box<str>, Fault> {
+        let quiet = Moment { views: &[], state: false, check: false, lazy: true, ..*moment };
+        self.request(order, &quiet).map(String::into_boxed_str)
+    }
+
     fn insist<A: DeserializeOwned>(&mut self, request: &str) -> Result<A, Fault> {
+        self.with_retries(|desk, post| desk.call(post, request, desk.longest))
+    }
+
+    /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be a neighbour or a
+    /// signal, so the work is repeated in a fresh runner that has no other battle.
+    fn with_retries<T>(
+        &mut self,
+        work: impl Fn(&mut Self, &Post) -> Result<Result<T, Fault>, Lost>,
+    ) -> Result<T, Fault> {
         let mut tries = 0;
-        loop {
-            let post = self.post()?;
-            let asked = post.runner.lock().call(request, self.longest);
-            let lost = match asked {
-                Ok(answer) => return answer,
+        for _ in 0..LOSSES_MAX {
+            let is_retry = tries > 0;
+            let result = match self.post(is_retry) {
+                Ok(Ok(post)) => work(self, &post),
+                Ok(Err(fault)) => Ok(Err(fault)),
+                Err(lost) => Err(lost),
+            };
+            let lost = match result {
+                Ok(result) => {
+                    if let Some(post) = self.post.as_ref().filter(|_| is_retry) {
+                        self.pool.end_trial(post, self.is_large());
+                    }
+                    return result;
+                }
                 Err(lost) => lost,
             };
-            self.pool.discard(&post);
-            self.post = None;
+            self.leave_post();
             match lost {
                 Lost::Before => {}
                 Lost::Meanwhile(fault @ Fault::TooLong(_)) => return Err(fault),
-                Lost::Meanwhile(fault) => {
+                Lost::OutOfMemory(fault) if is_retry => return Err(fault),
+                Lost::OutOfMemory(fault) | Lost::Meanwhile(fault) => {
                     tries += 1;
                     if tries == TRIES {
                         return Err(fault);
@@ -105,45 +204,59 @@ impl Desk {
                 }
             }
         }
+        Err(Fault::Gone("has ended again and again".into()))
     }
 
     /// The battle's runner. A new one has been told all that happened.
-    fn post(&mut self) -> Result<Arc<Post>, Fault> {
-        if let Some(post) = &self.post {
-            return Ok(post.clone());
+    fn post(&mut self, is_retry: bool) -> Result<Result<Arc<Post>, Fault>, Lost> {
+        if let Some(post) = self.post.as_ref().filter(|post| !post.is_gone()) {
+            return Ok(Ok(post.clone()));
         }
-        'runners: for _ in 0..TRIES {
-            let post = self.pool.take()?;
-            for request in &self.past {
-                match post.runner.lock().call::<IgnoredAny>(request, self.longest * AGAIN) {
-                    Ok(Ok(_)) => {}
-                    Ok(Err(fault)) => {
-                        post.give_back();
-                        return Err(fault);
-                    }
-                    Err(_) => {
-                        self.pool.discard(&post);
-                        continue 'runners;
-                    }
-                }
-            }
-            self.post = Some(post.clone());
-            return Ok(post);
+        self.leave_post();
+        let is_alone = is_retry || self.is_large() && self.pool.has_room_for_exclusive();
+        let post = match if is_alone { self.pool.take_exclusive() } else { self.pool.take() } {
+            Ok(post) => post,
+            // It may have been killed while it loaded the rules.
+            Err(fault @ Fault::Gone(_)) => return Err(Lost::Meanwhile(fault)),
+            Err(fault) => return Ok(Err(fault)),
+        };
+        (self.post, self.heap) = (Some(post.clone()), 0);
+        let past = std::mem::take(&mut self.past);
+        let failure = past
+            .iter()
+            .map(|request| self.call::<IgnoredAny>(&post, request, self.longest * AGAIN))
+            .find(|result| !matches!(result, Ok(Ok(_))));
+        self.past = past;
+        let Some(failure) = failure else { return Ok(Ok(post)) };
+        self.leave_post();
+        failure.map(|result| result.map(|_| post))
+    }
+
+    fn call<A: DeserializeOwned>(
+        &mut self,
+        post: &Post,
+        request: &str,
+        longest: Duration,
+    ) -> Result<Result<A, Fault>, Lost> {
+        let reply = post.call(request, longest)?;
+        self.cpu += reply.cost.cpu;
+        self.heap = self.heap.saturating_add_signed(reply.cost.heap_growth);
+        Ok(reply.read())
+    }
+
+    fn is_large(&self) -> bool {
+        self.heap > self.pool.limits().memory / LARGE_DIVISOR
+    }
+
+    fn leave_post(&mut self) {
+        if let Some(post) = self.post.take() {
+            self.pool.give_back(&post, self.battle);
         }
-        Err(Fault::Gone("has ended again and again".into()))
     }
 }
 
 impl Drop for Desk {
     fn drop(&mut self) {
-        let Some(post) = self.post.take() else { return };
-        let forget = format!(
-            r#"{{"op":"drop","battle":{},"seed":"{}","now":0,"views":[]}}"#,
-            self.battle,
-            "0".repeat(32)
-        );
-        // One that has gone has forgotten it.
-        let _ = post.runner.lock().call::<IgnoredAny>(&forget, self.longest);
-        post.give_back();
+        self.leave_post();
     }
 }

@@ -6,11 +6,20 @@ use std::io::{self, Read, Write};
 const BYTES_MAX: u32 = 64 * 1024 * 1024;
 
 /// Writes one text, and hands it over.
-pub(crate) fn write(mut to: impl Write, text: &[u8]) -> io::Result<()> {
+pub(crate) fn write(to: impl Write, text: &[u8]) -> io::Result<()> {
+    write_all(to, &[text])
+}
+
+/// Writes several texts at once, so that the reader wakes only once.
+pub(crate) fn write_all(mut to: impl Write, texts: &[&[u8]]) -> io::Result<()> {
     let too_long = || io::Error::new(io::ErrorKind::InvalidData, "too long a text");
-    let length = u32::try_from(text.len()).ok().filter(|length| *length <= BYTES_MAX);
-    to.write_all(&length.ok_or_else(too_long)?.to_le_bytes())?;
-    to.write_all(text)?;
+    let mut bytes = Vec::with_capacity(texts.iter().map(|text| 4 + text.len()).sum());
+    for text in texts {
+        let length = u32::try_from(text.len()).ok().filter(|length| *length <= BYTES_MAX);
+        bytes.extend(length.ok_or_else(too_long)?.to_le_bytes());
+        bytes.extend_from_slice(text);
+    }
+    to.write_all(&bytes)?;
     to.flush()
 }
 

@@ -13,9 +13,13 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 
 const GLOBALS: &str = include_str!("js/globals.js");
+const ENVIRONMENT: &str = include_str!("js/environment.js");
+const CONTRACT: &str = include_str!("js/contract.js");
 const HOST: &str = include_str!("js/host.js");
 /// Promises' jobs of one call that are stopped, each within a moment.
 const STOPPED_MAX: u32 = 1_000;
+/// CPU time for freeing a battle.
+const FORGET_MAX: Duration = Duration::from_secs(1);
 
 /// What an interpreter may use.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
@@ -79,6 +83,7 @@ pub(crate) struct Loaded<'js> {
     ctx: Ctx<'js>,
     enter: Function<'js>,
     leave: Function<'js>,
+    forget: Function<'js>,
     budget: Rc<Budget>,
     unhandled: Unhandled,
 }
@@ -121,8 +126,8 @@ pub(crate) fn with<T>(
             exception
         });
         work(loaded.map(|(host, about)| {
-            let [enter, leave] = host;
-            (Loaded { ctx: ctx.clone(), enter, leave, budget, unhandled }, about)
+            let [enter, leave, forget] = host;
+            (Loaded { ctx: ctx.clone(), enter, leave, forget, budget, unhandled }, about)
         }))
     }))
 }
@@ -131,12 +136,16 @@ fn load<'js>(
     ctx: &Ctx<'js>,
     file: &str,
     source: &str,
-) -> rquickjs::Result<([Function<'js>; 2], String)> {
+) -> rquickjs::Result<([Function<'js>; 3], String)> {
     let () = eval(ctx, "globals.js", GLOBALS)?;
-    let host: Object<'_> = eval(ctx, "host.js", HOST)?;
+    let environment: Object<'_> = eval(ctx, "environment.js", ENVIRONMENT)?;
+    let contract: Object<'_> =
+        eval::<Function<'_>>(ctx, "contract.js", CONTRACT)?.call((environment.clone(),))?;
+    let host: Object<'_> =
+        eval::<Function<'_>>(ctx, "host.js", HOST)?.call((environment, contract))?;
     let () = eval(ctx, "common.js", COMMON)?;
     let exported = match eval::<Value<'_>>(ctx, file, source) {
-        Ok(_) => eval(ctx, "exports", "[module.exports, globalThis.rules]")?,
+        Ok(_) => eval(ctx, "exports", EXPORTS)?,
         Err(error) if is_module(source) => {
             // What it was as a script is of no interest.
             let _ = (error, ctx.catch());
@@ -152,12 +161,16 @@ fn load<'js>(
     while ctx.drain_jobs().is_err() {}
     let load: Function<'_> = host.get("load")?;
     let about = load.call((exported,))?;
-    Ok(([host.get("enter")?, host.get("leave")?], about))
+    Ok(([host.get("enter")?, host.get("leave")?, host.get("forget")?], about))
 }
 
 /// What bundles in the manner of Node find. It is a script of its own: places in the bundle stay as they are, and it begins
 /// with its own `'use strict'`.
 const COMMON: &str = "var module = { exports: {} }, exports = module.exports;";
+
+/// Where a script may leave its rules. A top-level `const`, `let` or `class` is not a property of `globalThis`.
+const EXPORTS: &str =
+    "[module.exports, globalThis.rules, typeof rules === 'undefined' ? undefined : rules]";
 
 /// Whether a bundle that is no script may be an ES module.
 fn is_module(source: &str) -> bool {
@@ -209,14 +222,31 @@ fn described<'js>(ctx: &Ctx<'js>, thrown: &Value<'js>) -> Exception {
 }
 
 impl Loaded<'_> {
-    /// One call; an exception is an answer like any other. `Err` says where it was when it had taken longer than it may.
-    pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<String, String> {
-        self.budget.begin(longest);
-        self.unhandled.borrow_mut().clear();
-        let entered = self.enter.call::<_, ()>((request,));
-        let mut thrown =
-            entered.catch(&self.ctx).map_err(|caught| exception(&self.ctx, &caught)).err();
-        let mut stopped = 0;
+    /// Frees a battle's state.
+    pub(crate) fn forget(&self, battle: u64) {
+        self.budget.begin(FORGET_MAX);
+        // It runs no code of the rules, and a state that stays does no harm to others.
+        let _ = self.forget.call::<_, ()>((battle,)).catch(&self.ctx);
+    }
+
+    /// Alternates between the host and promise jobs until the host has the answer.
+    fn run(&self, request: &str) -> Result<String, Exception> {
+        let caught = |caught| exception(&self.ctx, &caught);
+        let mut step = self.enter.call::<_, ()>((request,)).map(|()| None);
+        loop {
+            let answer = step.catch(&self.ctx).map_err(caught);
+            let stopped = self.run_jobs();
+            match (answer?, stopped) {
+                (_, Some(stopped)) => return Err(stopped),
+                (Some(answer), None) => return Ok(answer),
+                (None, None) => step = self.leave.call::<_, Option<String>>(()),
+            }
+        }
+    }
+
+    /// Runs all promise jobs. Returns the exception of the first one that was stopped for taking too long.
+    fn run_jobs(&self) -> Option<Exception> {
+        let (mut thrown, mut stopped) = (None, 0);
         while let Err(job) = self.ctx.drain_jobs() {
             if self.budget.is_over.get() {
                 let value = job.into_value(&self.ctx);
@@ -228,9 +258,14 @@ impl Loaded<'_> {
                 }
             }
         }
-        let left = self.leave.call::<_, String>(());
-        let left = left.catch(&self.ctx).map_err(|caught| exception(&self.ctx, &caught));
-        let answer = thrown.map_or(left, Err);
+        thrown
+    }
+
+    /// One call; an exception is an answer like any other. `Err` says where it was when it had taken longer than it may.
+    pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<String, String> {
+        self.budget.begin(longest);
+        self.unhandled.borrow_mut().clear();
+        let answer = self.run(request);
         if self.budget.is_over.get() {
             return Err(answer.err().map(|thrown| thrown.stack).unwrap_or_default());
         }

@@ -11,24 +11,30 @@ pub mod author;
 mod bundle;
 pub mod call;
 pub mod chance;
+mod change;
 mod desk;
 mod frames;
 mod interpreter;
+mod memory;
 mod pool;
+mod process;
 pub mod record;
 mod runner;
 mod table;
 mod trace;
+mod usage;
 pub mod workbench;
 
 pub use bundle::{Bundle, BundleError};
 pub use call::{About, Answer, End, Fault, Hang, Offers, Order, Told, Viewer};
+pub use change::Change;
 pub use desk::{Desk, Moment};
 pub use interpreter::Limits;
 pub use pool::Pool;
 pub use runner::{Launch, serve};
 pub use table::{Refused, Stopped, Table};
 pub use trace::{Place, Trace};
+pub use usage::{Usage, usage};
 
 // Its functions are called by their C names alone.
 use serverv2_maths as _;

@@ -1,26 +1,38 @@
 //! The runners of one bundle: each plays several battles, and the next one is warm before it is needed.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
-use parking_lot::Mutex;
+use parking_lot::{FairMutex, Mutex};
+use serde_json::{Value as Json, json};
 
 use crate::bundle::Bundle;
 use crate::call::{About, Fault};
 use crate::desk::Desk;
 use crate::interpreter::Limits;
-use crate::runner::{Launch, Runner};
+use crate::process::Process;
+use crate::runner::{Launch, Lost, Reply, Runner};
+use crate::usage;
 
 /// Battles of one runner: with more of them each collection of its memory would be felt.
 const BATTLES_MAX: usize = 32;
 /// Free places below which the next runner is started.
 const SPARE_BELOW: usize = 8;
+/// Runners that stay reserved for one large battle each. Further large battles share runners again.
+const EXCLUSIVE_MAX: usize = 4;
 
 /// A runner and how many battles it has.
 pub(crate) struct Post {
-    pub(crate) runner: Mutex<Runner>,
+    /// Fair and held for one call, so a replay delays a live battle by one call at most.
+    runner: FairMutex<Runner>,
+    process: Arc<Process>,
     battles: AtomicUsize,
+    /// Whether it takes no further battles.
+    is_exclusive: AtomicBool,
+    /// Battles that have left since the last call, which frees them.
+    dropped: Mutex<Vec<u64>>,
 }
 
 #[derive(Default)]
@@ -31,28 +43,51 @@ struct Posts {
     next: Option<JoinHandle<Result<Runner, Fault>>>,
 }
 
-/// See the module's text.
+/// The runners of one bundle.
 pub struct Pool {
     launch: Launch,
     bundle: Arc<Bundle>,
     limits: Limits,
     about: About,
+    rule_sets: Vec<Json>,
+    /// Never held while waiting for a process.
     posts: Mutex<Posts>,
+    /// Held while a shared runner starts, so that battles that find no room wait for the same one.
+    starting: Mutex<()>,
     battles: AtomicU64,
 }
 
 impl Pool {
     /// Loads the bundle in a first runner.
     pub fn new(launch: Launch, bundle: Arc<Bundle>, limits: Limits) -> Result<Arc<Self>, Fault> {
-        let (runner, about) = Runner::start(&launch, &bundle, limits)?;
-        let posts = Posts { known: vec![Post::new(runner)], next: None };
-        let (posts, battles) = (Mutex::new(posts), AtomicU64::new(0));
-        Ok(Arc::new(Self { launch, bundle, limits, about, posts, battles }))
+        Self::with_rule_sets(launch, bundle, limits, Vec::new())
+    }
+
+    /// The same for author tools, which play these rule sets: each `{"id": …, "settings": {…}}`, the default one first.
+    pub fn with_rule_sets(
+        launch: Launch,
+        bundle: Arc<Bundle>,
+        limits: Limits,
+        mut rule_sets: Vec<Json>,
+    ) -> Result<Arc<Self>, Fault> {
+        if rule_sets.is_empty() {
+            rule_sets.push(json!({"id": "casual_standard_ruleset", "settings": {}}));
+        }
+        let start = || Runner::start(&launch, &bundle, limits);
+        let (runner, about) = match start() {
+            // It may have been killed or stopped from outside.
+            Err(Fault::Gone(_)) => start()?,
+            started => started?,
+        };
+        let posts = Mutex::new(Posts { known: vec![Post::new(runner)], next: None });
+        let (starting, battles) = (Mutex::new(()), AtomicU64::new(0));
+        Ok(Arc::new(Self { launch, bundle, limits, about, rule_sets, posts, starting, battles }))
     }
 
     /// The same rules in an interpreter that has played nothing yet.
     pub fn afresh(&self) -> Result<Arc<Self>, Fault> {
-        Self::new(self.launch.clone(), self.bundle.clone(), self.limits)
+        let Self { launch, bundle, limits, rule_sets, .. } = self;
+        Self::with_rule_sets(launch.clone(), bundle.clone(), *limits, rule_sets.clone())
     }
 
     /// What the bundle says of itself.
@@ -65,10 +100,25 @@ impl Pool {
         &self.bundle
     }
 
+    /// The rule sets that author tools play. Never empty; the default one is first.
+    pub fn rule_sets(&self) -> &[Json] {
+        &self.rule_sets
+    }
+
+    pub(crate) fn limits(&self) -> Limits {
+        self.limits
+    }
+
+    /// Ids of its running processes, apart from a spare one.
+    pub fn process_ids(&self) -> Vec<u32> {
+        let posts = self.posts.lock();
+        let running = posts.known.iter().filter(|post| !post.is_gone());
+        running.filter_map(|post| post.process.id()).collect()
+    }
+
     /// Bytes that the largest of its processes has ever had; `None`: nobody counts them.
     pub fn memory(&self) -> Option<u64> {
-        let known = self.posts.lock().known.clone();
-        known.iter().filter_map(|post| post.runner.lock().memory()).max()
+        self.process_ids().into_iter().filter_map(|id| usage::memory_of(id, "VmHWM:")).max()
     }
 
     /// A place for one battle, which has not begun.
@@ -78,26 +128,27 @@ impl Pool {
 
     /// A runner that has room for one more battle, which is counted.
     pub(crate) fn take(&self) -> Result<Arc<Post>, Fault> {
+        if let Some(post) = self.take_running() {
+            return Ok(post);
+        }
+        let _starting = self.starting.lock();
+        self.take_running().map_or_else(|| self.take_fresh(false), Ok)
+    }
+
+    /// A runner that has played nothing and takes no other battle.
+    pub(crate) fn take_exclusive(&self) -> Result<Arc<Post>, Fault> {
+        self.take_fresh(true)
+    }
+
+    fn take_running(&self) -> Option<Arc<Post>> {
         let mut posts = self.posts.lock();
-        let newest = posts.known.last().cloned();
+        posts.known.retain(|post| !post.is_gone());
+        let newest = posts.known.iter().rfind(|post| !post.is_exclusive()).cloned();
         posts.known.retain(|post| {
             post.has_battles() || newest.as_ref().is_some_and(|newest| Arc::ptr_eq(newest, post))
         });
-        let fullest =
-            posts.known.iter().filter(|post| post.free() > 0).min_by_key(|post| post.free());
-        let post = match fullest {
-            Some(post) => post.clone(),
-            None => {
-                let started = posts.next.take().and_then(|next| next.join().ok());
-                let runner = match started {
-                    Some(runner) => runner?,
-                    None => Runner::start(&self.launch, &self.bundle, self.limits)?.0,
-                };
-                let post = Post::new(runner);
-                posts.known.push(post.clone());
-                post
-            }
-        };
+        let with_room = posts.known.iter().filter(|post| post.free() > 0);
+        let post = with_room.min_by_key(|post| post.free())?.clone();
         post.battles.fetch_add(1, Ordering::Relaxed);
         let free: usize = posts.known.iter().map(|post| post.free()).sum();
         if free < SPARE_BELOW && posts.next.is_none() {
@@ -106,30 +157,79 @@ impl Pool {
             // Without a thread it is started when it is needed.
             posts.next = thread::Builder::new().name("rules-next".into()).spawn(start).ok();
         }
+        Some(post)
+    }
+
+    fn take_fresh(&self, is_exclusive: bool) -> Result<Arc<Post>, Fault> {
+        let spare = self.posts.lock().next.take();
+        let runner = match spare.and_then(|spare| spare.join().ok()?.ok()) {
+            Some(runner) => runner,
+            None => Runner::start(&self.launch, &self.bundle, self.limits)?.0,
+        };
+        let post = Post::new(runner);
+        post.is_exclusive.store(is_exclusive, Ordering::Relaxed);
+        post.battles.store(1, Ordering::Relaxed);
+        self.posts.lock().known.push(post.clone());
         Ok(post)
     }
 
-    /// A runner is of no use any more.
-    pub(crate) fn discard(&self, post: &Arc<Post>) {
-        self.posts.lock().known.retain(|known| !Arc::ptr_eq(known, post));
+    pub(crate) fn has_room_for_exclusive(&self) -> bool {
+        self.exclusive_count() < EXCLUSIVE_MAX
+    }
+
+    fn exclusive_count(&self) -> usize {
+        self.posts.lock().known.iter().filter(|post| post.is_exclusive()).count()
+    }
+
+    /// A battle has survived its retry in an exclusive runner. Other battles may join it unless it is large.
+    pub(crate) fn end_trial(&self, post: &Post, is_large: bool) {
+        if !is_large || self.exclusive_count() > EXCLUSIVE_MAX {
+            post.is_exclusive.store(false, Ordering::Relaxed);
+        }
+    }
+
+    /// A battle has left its runner. Does not wait for the runner.
+    pub(crate) fn give_back(&self, post: &Arc<Post>, battle: u64) {
+        post.dropped.lock().push(battle);
+        post.battles.fetch_sub(1, Ordering::Relaxed);
+        if post.is_exclusive() {
+            self.posts.lock().known.retain(|known| !Arc::ptr_eq(known, post));
+        }
     }
 }
 
 impl Post {
     fn new(runner: Runner) -> Arc<Self> {
-        Arc::new(Self { runner: Mutex::new(runner), battles: AtomicUsize::new(0) })
+        Arc::new(Self {
+            process: runner.process().clone(),
+            runner: FairMutex::new(runner),
+            battles: AtomicUsize::new(0),
+            is_exclusive: AtomicBool::new(false),
+            dropped: Mutex::default(),
+        })
+    }
+
+    /// One call, after those that were waiting before it.
+    pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<Reply, Lost> {
+        let mut runner = self.runner.lock();
+        let dropped = std::mem::take(&mut *self.dropped.lock());
+        runner.call(request, longest, &dropped)
+    }
+
+    pub(crate) fn is_gone(&self) -> bool {
+        self.process.is_gone()
+    }
+
+    fn is_exclusive(&self) -> bool {
+        self.is_exclusive.load(Ordering::Relaxed)
     }
 
     fn free(&self) -> usize {
-        BATTLES_MAX.saturating_sub(self.battles.load(Ordering::Relaxed))
+        let room = if self.is_exclusive() { 0 } else { BATTLES_MAX };
+        room.saturating_sub(self.battles.load(Ordering::Relaxed))
     }
 
     fn has_battles(&self) -> bool {
         self.battles.load(Ordering::Relaxed) > 0
-    }
-
-    /// A battle has left.
-    pub(crate) fn give_back(&self) {
-        self.battles.fetch_sub(1, Ordering::Relaxed);
     }
 }

@@ -9,7 +9,7 @@ use crate::bundle::Bundle;
 /// Names the format of these files.
 pub const RECORD_FORMAT: u32 = 1;
 
-/// See the module's text.
+/// The inputs of a battle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Record {
     /// [`RECORD_FORMAT`].
@@ -20,6 +20,9 @@ pub struct Record {
     pub seed: String,
     /// Who played.
     pub players: [Player; 2],
+    /// The rule set as the rules got it. Older files have none, and are played in the default one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rule_set: Option<Json>,
     /// When it began.
     pub start: Moment,
     /// What happened then, in order.
@@ -81,6 +84,9 @@ pub struct Step {
     /// What.
     #[serde(flatten)]
     pub deed: Deed,
+    /// Why a player left. Older files have none, which stands for `surrender`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 /// What can happen to a battle.

@@ -4,27 +4,33 @@
 //! of JavaScript can compute for hours in one step. Then the process ends itself, and whoever else played there goes on in
 //! another one.
 
-use std::io::{self, BufReader, BufWriter, Read, Write};
+use std::io::{self, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
 use rustix::time::ClockId;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
 use crate::bundle::Bundle;
 use crate::call::{About, Fault, Hang};
-use crate::frames;
 use crate::interpreter::{self, Exception, Limits, computed};
+use crate::memory::Meter;
+use crate::process::{Pipe, Process};
+use crate::{frames, usage};
 
 /// How a runner ends that did not come back from a call.
 const HUNG: u8 = 75;
 /// How often it is looked whether one does.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
+
+/// How an answer that reports an exception begins.
+const FAULT: &[u8] = b"{\"fault\"";
+const OUT_OF_MEMORY: &str = "InternalError: out of memory";
 
 /// How runners are started.
 #[derive(Clone, Debug)]
@@ -42,9 +48,29 @@ struct Order {
     limits: Limits,
 }
 
+/// The frame before each request.
+#[derive(Serialize, Deserialize)]
+struct CallHeader {
+    /// CPU time that the call may take.
+    ms: u64,
+    /// Battles to free first.
+    dropped: Vec<u64>,
+}
+
+/// What a call has used: the frame before each answer.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Cost {
+    pub(crate) cpu: Duration,
+    /// Bytes; negative if the heap has shrunk.
+    pub(crate) heap_growth: isize,
+    /// Whether the process has gone beyond its memory limit.
+    is_out_of_memory: bool,
+}
+
 /// Loads the bundle that comes first and answers calls until there are no more. `is_alone`: this process does nothing else,
 /// so it may end itself.
-pub fn serve(mut calls: impl Read, mut answers: impl Write, is_alone: bool) -> io::Result<()> {
+pub fn serve(calls: impl Read, mut answers: impl Write, is_alone: bool) -> io::Result<()> {
+    let mut calls = BufReader::new(calls);
     let Some(order) = frames::read(&mut calls)? else { return Ok(()) };
     let order: Order = serde_json::from_slice(&order)?;
     let Some(source) = frames::read(&mut calls)? else { return Ok(()) };
@@ -59,7 +85,9 @@ pub fn serve(mut calls: impl Read, mut answers: impl Write, is_alone: bool) -> i
         deadline.store(until.as_millis().try_into().unwrap_or(u64::MAX), Ordering::Relaxed);
     };
     watched(order.limits.load);
-    let served = interpreter::with(order.limits, &order.file, &source, |loaded| {
+    let meter = Meter::new(order.limits.memory, is_alone);
+    let limits = Limits { memory: meter.hard_limit(), ..order.limits };
+    let served = interpreter::with(limits, &order.file, &source, |loaded| {
         deadline.store(0, Ordering::Relaxed);
         let (loaded, about) = match loaded {
             Ok(loaded) => loaded,
@@ -68,14 +96,22 @@ pub fn serve(mut calls: impl Read, mut answers: impl Write, is_alone: bool) -> i
             }
         };
         frames::write(&mut answers, about.as_bytes())?;
-        while let Some(call) = frames::read(&mut calls)? {
-            let Some((longest, request)) = call.split_first_chunk() else { continue };
-            let longest = Duration::from_millis(u32::from_le_bytes(*longest).into());
-            let request = std::str::from_utf8(request).map_err(io::Error::other)?;
+        let mut used = meter.used();
+        while let Some(header) = frames::read(&mut calls)? {
+            let CallHeader { ms, dropped } = serde_json::from_slice(&header)?;
+            let Some(request) = frames::read(&mut calls)? else { break };
+            let request = std::str::from_utf8(&request).map_err(io::Error::other)?;
+            let longest = Duration::from_millis(ms);
             watched(longest);
-            let answer = loaded.call(request, longest);
+            dropped.into_iter().for_each(|battle| loaded.forget(battle));
+            let cpu_before = computed(ClockId::ThreadCPUTime);
+            let answer = loaded.call(request, longest).unwrap_or_else(|stack| stack);
             deadline.store(0, Ordering::Relaxed);
-            frames::write(&mut answers, answer.unwrap_or_else(|stack| stack).as_bytes())?;
+            let cpu = computed(ClockId::ThreadCPUTime).saturating_sub(cpu_before);
+            let used_before = std::mem::replace(&mut used, meter.used());
+            let heap_growth = used.wrapping_sub(used_before).cast_signed();
+            let cost = Cost { cpu, heap_growth, is_out_of_memory: meter.is_exceeded(used, cpu) };
+            frames::write_all(&mut answers, &[&serde_json::to_vec(&cost)?, answer.as_bytes()])?;
         }
         Ok(())
     });
@@ -95,9 +131,9 @@ fn watch(deadline: &AtomicU64) {
 
 /// A runner, as the server has it.
 pub(crate) struct Runner {
-    calls: BufWriter<Box<dyn Write + Send>>,
-    answers: BufReader<Box<dyn Read + Send>>,
-    child: Option<Child>,
+    calls: Pipe<PipeWriter>,
+    answers: BufReader<Pipe<PipeReader>>,
+    process: Arc<Process>,
 }
 
 /// Why a runner gave no answer.
@@ -106,6 +142,41 @@ pub(crate) enum Lost {
     Before,
     /// It went while it was asked, and this is why.
     Meanwhile(Fault),
+    /// It reached its memory limit during the call. Holds the fault to report if no other battle was there.
+    OutOfMemory(Fault),
+}
+
+/// An answer that has not been parsed yet.
+pub(crate) struct Reply {
+    pub(crate) cost: Cost,
+    answer: Vec<u8>,
+    ms: u64,
+}
+
+impl Reply {
+    pub(crate) fn read<A: DeserializeOwned>(&self) -> Result<A, Fault> {
+        read(&self.answer, self.ms)
+    }
+
+    /// The fault to report if the call ran out of memory.
+    fn out_of_memory(&self) -> Option<Fault> {
+        let thrown = self.answer.starts_with(FAULT).then(|| self.read::<IgnoredAny>().err());
+        match thrown.flatten() {
+            // The interpreter throws null when it has no memory left even for the error.
+            Some(Fault::Thrown { message, stack, log })
+                if message.ends_with("out of memory") || message == "thrown: null" =>
+            {
+                let is_sure = self.cost.is_out_of_memory;
+                let message = if is_sure { OUT_OF_MEMORY.into() } else { message };
+                Some(Fault::Thrown { message, stack, log })
+            }
+            _ => self.cost.is_out_of_memory.then(|| Fault::Thrown {
+                message: OUT_OF_MEMORY.into(),
+                stack: String::new(),
+                log: Vec::new(),
+            }),
+        }
+    }
 }
 
 impl Runner {
@@ -119,114 +190,97 @@ impl Runner {
         let mut runner = Self::launch(launch).map_err(gone)?;
         let order = Order { file: bundle.file.clone(), limits };
         let order = serde_json::to_vec(&order).map_err(|error| gone(error.into()))?;
-        let asked = frames::write(&mut runner.calls, &order)
-            .and_then(|()| frames::write(&mut runner.calls, bundle.source.as_bytes()))
-            .and_then(|()| frames::read(&mut runner.answers));
+        let asked = frames::write_all(&mut runner.calls, &[&order, bundle.source.as_bytes()])
+            .and_then(|()| runner.receive());
         match asked {
-            Ok(Some(about)) => Ok((runner, read(&about, 0)?)),
-            Ok(None) | Err(_) => {
-                let ms = limits.load.as_millis().try_into().unwrap_or(u64::MAX);
-                Err(runner.end(ms))
-            }
+            Ok(about) => Ok((runner, read(&about, 0)?)),
+            Err(error) => Err(runner.end(&error, milliseconds(limits.load))),
         }
     }
 
     fn launch(launch: &Launch) -> io::Result<Self> {
-        match launch {
-            Launch::Process(program, arguments) => {
-                let mut child = Command::new(program)
+        let (calls_there, calls) = io::pipe()?;
+        let (answers, answers_there) = io::pipe()?;
+        let child = match launch {
+            Launch::Process(program, arguments) => Some(
+                Command::new(program)
                     .args(arguments)
                     .env_clear()
                     // Dates are the same everywhere.
                     .env("TZ", "UTC0")
-                    .stdin(Stdio::piped())
-                    .stdout(Stdio::piped())
+                    .stdin(calls_there)
+                    .stdout(answers_there)
                     .stderr(Stdio::inherit())
-                    .spawn()?;
-                let no_pipe = || io::Error::other("it has no pipes");
-                let calls = child.stdin.take().ok_or_else(no_pipe)?;
-                let answers = child.stdout.take().ok_or_else(no_pipe)?;
-                Ok(Self::speaking(calls, answers, Some(child)))
-            }
+                    .spawn()?,
+            ),
             Launch::Thread => {
-                let (calls_there, calls) = io::pipe()?;
-                let (answers, answers_there) = io::pipe()?;
                 thread::Builder::new()
                     .name("rules".into())
                     .stack_size(8 * 1024 * 1024)
                     .spawn(move || serve(calls_there, answers_there, false))?;
-                Ok(Self::speaking(calls, answers, None))
+                None
             }
-        }
+        };
+        let process = Arc::new(Process::new(child));
+        let (calls, answers) = (Pipe::new(calls, &process)?, Pipe::new(answers, &process)?);
+        Ok(Self { calls, answers: BufReader::new(answers), process })
     }
 
-    fn speaking(
-        calls: impl Write + Send + 'static,
-        answers: impl Read + Send + 'static,
-        child: Option<Child>,
-    ) -> Self {
-        Self {
-            calls: BufWriter::new(Box::new(calls)),
-            answers: BufReader::new(Box::new(answers)),
-            child,
-        }
+    pub(crate) fn process(&self) -> &Arc<Process> {
+        &self.process
     }
 
-    /// One call. After [`Lost`] this runner is of no use.
-    pub(crate) fn call<A: DeserializeOwned>(
+    /// Frees the `dropped` battles and makes one call. After [`Lost`] the process is gone.
+    pub(crate) fn call(
         &mut self,
         request: &str,
         longest: Duration,
-    ) -> Result<Result<A, Fault>, Lost> {
-        let ms = u32::try_from(longest.as_millis()).unwrap_or(u32::MAX);
-        if self.has_ended() {
+        dropped: &[u64],
+    ) -> Result<Reply, Lost> {
+        if self.process.is_gone() {
             return Err(Lost::Before);
         }
-        let text = [&ms.to_le_bytes(), request.as_bytes()].concat();
-        if frames::write(&mut self.calls, &text).is_err() {
-            return Err(Lost::Before);
+        let ms = milliseconds(longest);
+        let reply = self
+            .exchange(&CallHeader { ms, dropped: dropped.to_vec() }, request)
+            .map_err(|error| Lost::Meanwhile(self.end(&error, ms)))?;
+        usage::count_call(reply.cost.cpu);
+        if let Some(fault) = reply.out_of_memory() {
+            // The failed allocation may have left anything half done, including what battles share.
+            self.process.discard();
+            return Err(Lost::OutOfMemory(fault));
         }
-        match frames::read(&mut self.answers) {
-            Ok(Some(answer)) => Ok(read(&answer, ms.into())),
-            Ok(None) | Err(_) => Err(Lost::Meanwhile(self.end(ms.into()))),
+        Ok(reply)
+    }
+
+    fn exchange(&mut self, header: &CallHeader, request: &str) -> io::Result<Reply> {
+        frames::write_all(&mut self.calls, &[&serde_json::to_vec(header)?, request.as_bytes()])?;
+        let cost = serde_json::from_slice(&self.receive()?)?;
+        Ok(Reply { cost, answer: self.receive()?, ms: header.ms })
+    }
+
+    fn receive(&mut self) -> io::Result<Vec<u8>> {
+        frames::read(&mut self.answers)?.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
+    }
+
+    /// Ends the process after a failure of its pipes, and says why it failed.
+    fn end(&self, error: &io::Error, ms: u64) -> Fault {
+        if error.kind() == io::ErrorKind::TimedOut {
+            self.process.discard();
+            return Fault::Gone("hangs without computing".into());
         }
-    }
-
-    /// Bytes that its process has had at most.
-    pub(crate) fn memory(&self) -> Option<u64> {
-        let status =
-            std::fs::read_to_string(format!("/proc/{}/status", self.child.as_ref()?.id())).ok()?;
-        let most = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
-        most.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kib| 1024 * kib)
-    }
-
-    fn has_ended(&mut self) -> bool {
-        self.child.as_mut().is_some_and(|child| !matches!(child.try_wait(), Ok(None)))
-    }
-
-    /// Why it has ended.
-    fn end(&mut self, ms: u64) -> Fault {
-        let Some(child) = &mut self.child else { return Fault::Gone("has ended".into()) };
-        // It may only have closed its pipes.
-        let _ = child.kill();
-        match child.wait() {
-            Ok(status) if status.code() == Some(HUNG.into()) => {
+        match self.process.discard_and_wait() {
+            Some(status) if status.code() == Some(HUNG.into()) => {
                 Fault::TooLong(Hang { ms, stack: String::new() })
             }
-            Ok(status) => Fault::Gone(format!("has ended: {status}")),
-            Err(error) => Fault::Gone(format!("has ended: {error}")),
+            Some(status) => Fault::Gone(format!("has ended: {status}")),
+            None => Fault::Gone("has ended".into()),
         }
     }
 }
 
-impl Drop for Runner {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            // It may have gone by itself; either way nothing is left of it.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
+fn milliseconds(time: Duration) -> u64 {
+    time.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
 /// An answer of the host. What is no JSON is the stack of a call that took too long.
@@ -235,7 +289,7 @@ fn read<T: DeserializeOwned>(answer: &[u8], ms: u64) -> Result<T, Fault> {
         let stack = String::from_utf8_lossy(answer).into_owned();
         return Err(Fault::TooLong(Hang { ms, stack }));
     }
-    if answer.starts_with(b"{\"fault\"") {
+    if answer.starts_with(FAULT) {
         let Exception { message, stack, log } =
             serde_json::from_slice(answer).map_err(|error| Fault::Gone(error.to_string()))?;
         return Err(Fault::Thrown { message, stack, log });

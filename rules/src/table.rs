@@ -63,6 +63,7 @@ impl Table {
             rules: Played::from(&**pool.bundle()),
             seed: seed.iter().map(|byte| format!("{byte:02x}")).collect(),
             players,
+            rule_set: pool.rule_sets().first().cloned(),
             start: Moment { draw: 1, at },
             steps: Vec::new(),
             fault: None,
@@ -93,19 +94,22 @@ impl Table {
             let digits = record.seed.get(2 * place..2 * place + 2);
             *byte = digits.and_then(|it| u8::from_str_radix(it, 16).ok()).unwrap_or_default();
         }
-        let players =
-            to_raw_value(&record.players).map_err(|error| Fault::Gone(error.to_string()))?;
+        let unwritable = |error: serde_json::Error| Fault::Gone(error.to_string());
+        let players = to_raw_value(&record.players).map_err(unwritable)?;
+        let rule_set = record.rule_set.as_ref().or_else(|| pool.rule_sets().first());
+        let rule_set = to_raw_value(&rule_set).map_err(unwritable)?;
         let start = record.start;
         let desk = pool.desk();
         let mut table = Self { pool, desk, seed, record, answers: Vec::new() };
-        let answer = table.ask(&Order::Start { players: &players }, start)?;
+        let answer = table.ask(&Order::Start { players: &players, rule_set: &rule_set }, start)?;
         table.answers.push(answer);
         Ok(table)
     }
 
     fn ask(&mut self, order: &Order<'_>, Moment { draw, at }: Moment) -> Result<Answer, Fault> {
         let seed = seed_of(&self.seed, draw);
-        let wanted = Wanted { seed: &seed, now: at, views: &ALL, state: true, check: true };
+        let wanted =
+            Wanted { seed: &seed, now: at, views: &ALL, state: true, check: true, lazy: false };
         self.desk.ask(order, &wanted)
     }
 
@@ -120,7 +124,10 @@ impl Table {
                 self.ask(&Order::Choose { seat, choice: &offered }, step.moment)?
             }
             Deed::Timeout(_) => self.ask(&Order::Timeout { seat }, step.moment)?,
-            Deed::Leave(_) => self.ask(&Order::Leave { seat }, step.moment)?,
+            Deed::Leave(_) => {
+                let reason = step.reason.as_deref().unwrap_or("surrender");
+                self.ask(&Order::Leave { seat, reason }, step.moment)?
+            }
         };
         self.answers.push(answer);
         self.record.steps.push(step);
@@ -131,7 +138,7 @@ impl Table {
     pub fn play(&mut self, seat: usize, deed: Deed, at: u64) -> Result<(), Refused> {
         let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
         let moment = Moment { draw: last.draw.wrapping_add(1), at: at.max(last.at) };
-        self.take(Step { moment, seat, deed })
+        self.take(Step { moment, seat, deed, reason: None })
     }
 
     /// The choice as it is offered, if it is.

@@ -30,10 +30,11 @@ use crate::runner::Launch;
 /// How long loading rules may compute: their author waits.
 const LOAD_MAX: Duration = Duration::from_secs(10);
 
-/// See the module's text.
+/// The battle that the authors' page shows.
 pub struct Workbench {
     launch: Launch,
     limits: Limits,
+    rule_sets_of: fn(&Bundle) -> Vec<Json>,
     chance: Chance,
     number: u64,
     /// By the last rules that could be loaded.
@@ -58,10 +59,22 @@ impl Workbench {
         limits: Limits,
         at: u64,
     ) -> Self {
+        Self::with_rule_sets(launch, bundle, limits, at, |_| Vec::new())
+    }
+
+    /// The same, with a function that reads a bundle's rule sets for [`Pool::with_rule_sets`]. The first one is played.
+    pub fn with_rule_sets(
+        launch: Launch,
+        bundle: Result<Arc<Bundle>, String>,
+        limits: Limits,
+        at: u64,
+        rule_sets_of: fn(&Bundle) -> Vec<Json>,
+    ) -> Self {
         let limits = Limits { load: limits.load.min(LOAD_MAX), ..limits };
         let (chance, number, loaded) = (Chance::default(), 0, 0);
         let (battle, unread, replayed) = (None, None, None);
-        let mut bench = Self { launch, limits, chance, number, battle, loaded, unread, replayed };
+        let mut bench =
+            Self { launch, limits, rule_sets_of, chance, number, battle, loaded, unread, replayed };
         bench.reload(bundle, at);
         bench
     }
@@ -105,7 +118,8 @@ impl Workbench {
             Err(why) => return self.unreadable(Trouble::said(why, None)),
         };
         let began = Instant::now();
-        let pool = match Pool::new(self.launch.clone(), bundle.clone(), self.limits) {
+        let (launch, rule_sets) = (self.launch.clone(), (self.rule_sets_of)(&bundle));
+        let pool = match Pool::with_rule_sets(launch, bundle.clone(), self.limits, rule_sets) {
             Ok(pool) => pool,
             Err(fault) => return self.unreadable(Trouble::of(fault, &bundle, None)),
         };

@@ -91,12 +91,14 @@ fn battle(pool: &Arc<Pool>) -> Recorded {
         moment: moment(2 + place),
         seat: place as usize % 2,
         deed: Deed::Choose(json!({"take": 3})),
+        reason: None,
     };
     let record = Record {
         format: RECORD_FORMAT,
         rules: Played::from(&**pool.bundle()),
         seed: "5".repeat(32),
         players: [player("1", "Ann", "calm"), player("2", "Bob", "bold")],
+        rule_set: None,
         start: moment(1),
         steps: (0..4).map(step).collect(),
         fault: None,

@@ -39,12 +39,16 @@ impl Battle {
         let seed = seed_of(&[7; 16], self.input);
         let views = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Report];
         let now = 1_000 * u64::from(self.input);
-        self.desk.ask(order, &Moment { seed: &seed, now, views: &views, state: true, check: true })
+        self.desk.ask(
+            order,
+            &Moment { seed: &seed, now, views: &views, state: true, check: true, lazy: false },
+        )
     }
 
     fn start(&mut self) -> Result<Answer, Fault> {
         let players = json!([{"id": "a", "name": "Ann", "team": null}, {"id": "b", "name": "Bob", "team": null}]);
-        self.ask(&Order::Start { players: &to_raw_value(&players).unwrap() })
+        let rule_set = to_raw_value(&json!({"id": "casual", "settings": {}})).unwrap();
+        self.ask(&Order::Start { players: &to_raw_value(&players).unwrap(), rule_set: &rule_set })
     }
 
     fn choose(&mut self, seat: usize, choice: &Json) -> Result<Answer, Fault> {

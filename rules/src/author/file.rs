@@ -136,7 +136,7 @@ impl Recorded {
 
     /// The file's text: each step and each step's messages on a line of their own, for people and for git.
     pub fn text(&self) -> Result<String, serde_json::Error> {
-        let Record { format, rules, seed, players, start, steps, fault } = &self.record;
+        let Record { format, rules, seed, players, rule_set, start, steps, fault } = &self.record;
         let lines = |items: Result<Vec<String>, _>, indent: &str| {
             items.map(|items| match items.is_empty() {
                 true => "[]".to_owned(),
@@ -153,6 +153,9 @@ impl Recorded {
             ("start", serde_json::to_string(start)?),
             ("steps", lines(steps.iter().map(serde_json::to_string).collect(), "  ")?),
         ];
+        if let Some(rule_set) = rule_set {
+            parts.insert(4, ("rule_set", serde_json::to_string(rule_set)?));
+        }
         if let Some(fault) = fault {
             parts.push(("fault", serde_json::to_string(fault)?));
         }

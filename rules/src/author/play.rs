@@ -57,6 +57,7 @@ pub(super) fn opening(pool: &Pool, dice: &mut Dice, number: u64) -> Record {
         rules: Played::from(&**pool.bundle()),
         seed: format!("{:016x}{:016x}", dice.roll(), dice.roll()),
         players: [player("ann", "Ann", team(first)), player("bob", "Bob", team(second))],
+        rule_set: pool.rule_sets().first().cloned(),
         start: Moment { draw: 1, at: BEGIN + dice.below(FOUR_YEARS) },
         steps: Vec::new(),
         fault: None,
@@ -140,7 +141,7 @@ impl Whims {
             _ => 500 + self.dice.below(5_000),
         };
         let moment = Moment { draw: last.draw.wrapping_add(1), at: last.at.saturating_add(waited) };
-        Some(Step { moment, seat, deed })
+        Some(Step { moment, seat, deed, reason: None })
     }
 }
 
@@ -175,6 +176,7 @@ impl Watched {
         let opening = Record {
             rules,
             players,
+            rule_set: record.rule_set.clone(),
             seed: record.seed.clone(),
             steps: Vec::new(),
             fault: None,

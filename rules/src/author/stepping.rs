@@ -253,7 +253,8 @@ impl Stepping<'_, '_> {
             draw: last.draw.wrapping_add(1),
             at: last.at.saturating_add(1_000),
         };
-        self.stopped = refused.map(|why| (Step { moment, seat, deed: Deed::Choose(choice) }, why));
+        self.stopped = refused
+            .map(|why| (Step { moment, seat, deed: Deed::Choose(choice), reason: None }, why));
         (self.table, self.beside) = (table, None);
         self.go(self.at + 1)
     }

@@ -1,269 +1,361 @@
 // biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may change the global ones, which then count for them alone.
 // biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
 // Plays battles by a studio's rules. The server's interpreter and Node load this same file, so a battle comes out the
-// same in both. Its value is what the server calls: load, enter and leave. A call has two halves, since rules may wait
-// for promises: `enter` lets the rules act, then whoever calls lets all promises run, then `leave` says what came of it.
-(() => {
+// same in both. Evaluates to a function that takes the values of environment.js and contract.js and returns the host.
+//
+// Any function of the rules may return a promise, so a call runs in steps: the driver calls `enter`, then alternates
+// between running all promise jobs and calling `leave`, until `leave` returns the answer.
+(/** @type {any} */ environment, /** @type {any} */ contract) => {
   'use strict';
-  const { Array, Date: SystemDate, Error, Map, Math, Number, Object, Reflect, String, TypeError } = globalThis;
+  const { Error, Map, Promise, String } = globalThis;
   const { parse, stringify } = JSON;
-  const { imul } = Math;
+  const { shown } = environment;
 
-  /** Lines of `console` that one call may leave, and characters of each; the rest is dropped. */
-  const LINES_MAX = 100;
-  const LINE_CHARS_MAX = 1000;
   /** Messages of one call; more are a mistake. */
   const MESSAGES_MAX = 10_000;
+  /** Used when a request names no rule set. */
+  const DEFAULT_RULE_SET = '{"id":"casual_standard_ruleset","settings":{}}';
 
-  // Time is that of the log, and stands still within a call.
-  let now = 0;
-  function Date(...given) {
-    if (new.target === undefined) return new SystemDate(now).toString();
-    return Reflect.construct(SystemDate, given.length === 0 ? [now] : given, new.target);
-  }
-  Date.prototype = SystemDate.prototype;
-  Object.defineProperty(Date.prototype, 'constructor', { value: Date, writable: true, configurable: true });
-  Date.UTC = SystemDate.UTC;
-  Date.parse = SystemDate.parse;
-  Date.now = () => now;
-  globalThis.Date = Date;
-  globalThis.performance = { now: () => now, timeOrigin: 0 };
-
-  // Chance is xoshiro128**, seeded anew for each call.
-  const words = [1, 2, 3, 4];
-  const turned = (word, by) => (word << by) | (word >>> (32 - by));
-  function draw() {
-    const drawn = imul(turned(imul(words[1], 5), 7), 9) >>> 0;
-    const kept = words[1] << 9;
-    words[2] ^= words[0];
-    words[3] ^= words[1];
-    words[1] ^= words[2];
-    words[0] ^= words[3];
-    words[2] ^= kept;
-    words[3] = turned(words[3], 11);
-    return drawn;
-  }
-  Math.random = () => ((draw() >>> 5) * 67_108_864 + (draw() >>> 6)) / 9_007_199_254_740_992;
-  globalThis.crypto = {
-    getRandomValues(array) {
-      const bytes = new Uint8Array(array.buffer, array.byteOffset, array.byteLength);
-      for (let at = 0; at < bytes.length; at += 1) bytes[at] = draw() >>> 24;
-      return array;
-    },
-    randomUUID() {
-      const bytes = crypto.getRandomValues(new Uint8Array(16));
-      bytes[6] = (bytes[6] & 0x0f) | 0x40;
-      bytes[8] = (bytes[8] & 0x3f) | 0x80;
-      const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
-      return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
-    },
-  };
-
-  let lines = [];
-  const shown = (value) => {
-    if (typeof value === 'string') return value;
-    if (value instanceof Error) return value.stack ? `${value}\n${value.stack}` : String(value);
-    try {
-      return stringify(value) ?? String(value);
-    } catch {
-      return String(value);
-    }
-  };
-  const print = (...values) => {
-    if (lines.length < LINES_MAX) lines.push(values.map(shown).join(' ').slice(0, LINE_CHARS_MAX));
-  };
-  globalThis.console = Object.fromEntries(
-    ['log', 'info', 'warn', 'error', 'debug', 'trace'].map((name) => [name, print]),
-  );
+  /**
+   * @typedef {0 | 1 | 'spectator' | 'report'} Viewer
+   * @typedef {{ head: string, views: string[], changes: string[] }} Message Pieces of JSON.
+   * @typedef {{ name: string, isSettled: boolean, isRejected?: boolean, value?: any }} Pending A promise of the rules.
+   * @typedef {Generator<void, any, void>} Steps Yields whenever promise jobs have to run.
+   *
+   * @typedef {object} Call
+   * @property {any} request
+   * @property {Steps} steps
+   * @property {Message[]} messages
+   * @property {Pending[]} observations Promises that `view` and `changes` returned for messages.
+   * @property {string | null} mutedIn The function that is running, if it is one that may not send messages.
+   * @property {boolean} hasToldEnd
+   * @property {string | null} answer
+   */
 
   let rules = null;
+  /** @type {{ viewName: string | null, hasChanges: boolean, about: Record<string, any> }} */
+  let loaded;
+  /** @type {Map<number, { value: any }>} */
   const battles = new Map();
-  /** The call under way. */
+  /** The call under way. @type {Call | null} */
   let call = null;
 
-  function seed({ seed: hex, now: time }) {
-    now = time;
-    for (let at = 0; at < 4; at += 1) words[at] = Number.parseInt(hex.slice(8 * at, 8 * at + 8), 16) | 0;
+  /** @param {any} value */
+  const isPromise = (value) => typeof value?.then === 'function';
+
+  /** Applies `next` to a value now, or to a promise's value later. @param {any} value @param {(value: any) => any} next */
+  const andThen = (value, next) => (isPromise(value) ? value.then(next) : next(value));
+
+  /** @param {PromiseLike<unknown>} promise @param {string} name The function that returned it. @returns {Pending} */
+  function track(promise, name) {
+    /** @type {Pending} */
+    const pending = { name, isSettled: false };
+    const settle = (/** @type {boolean} */ isRejected) => (/** @type {unknown} */ value) => {
+      pending.isSettled = true;
+      pending.isRejected = isRejected;
+      pending.value = value;
+    };
+    Promise.resolve(promise).then(settle(false), settle(true));
+    return pending;
   }
 
-  /** Text of a value that must be JSON; `what` names it in the refusal. */
-  function json(value, what) {
-    let text;
+  /** The value of a promise after all jobs have run. @param {Pending} pending */
+  function resultOf({ name, isSettled, isRejected, value }) {
+    if (!isSettled) throw new Error(`${name}() waits for something that never comes: rules have no timers, files or network`);
+    if (isRejected) throw value;
+    return value;
+  }
+
+  /** Calls a function that only reads the state, and awaits it. @param {string} name @param {unknown[]} given @returns {Steps} */
+  function* query(name, ...given) {
+    call.mutedIn = name;
+    const result = rules[name](...given);
+    if (!isPromise(result)) return result;
+    const pending = track(result, name);
+    yield;
+    return resultOf(pending);
+  }
+
+  /** Like `query`, for a function that not every node calls: it must not advance the random stream. @returns {Steps} */
+  function* observe(/** @type {string} */ name, /** @type {unknown[]} */ ...given) {
+    const stream = environment.forkRandom();
     try {
-      text = stringify(value);
-    } catch (error) {
-      throw new TypeError(`${what} is no JSON: ${error.message}`);
+      return yield* query(name, ...given);
+    } finally {
+      environment.restoreRandom(stream);
     }
-    if (text === undefined) throw new TypeError(`${what} is no JSON: ${String(value)}`);
-    return text;
   }
 
-  function views(state) {
-    const seen = call.request.views.map((viewer) => {
-      const view = rules.view ? rules.view(state, viewer) : state;
-      return `${stringify(String(viewer))}:${json(view, `what view() gives for ${viewer}`)}`;
-    });
-    return `{${seen.join()}}`;
+  /** Only author tools pay for the search for lossy values. @param {unknown} value @param {string} what */
+  const json = (value, what, strictness = 'sent') => contract.json(value, what, call.request.lazy ? null : strictness);
+
+  /** @param {unknown} view @param {Viewer} viewer */
+  const viewJson = (view, viewer) => json(view, loaded.viewName ? `what view() gives for ${viewer}` : 'the state');
+
+  /** Nodes ask for different viewers, so in a cluster one viewer's failure must not fail the call. @param {unknown} error */
+  function viewerFailed(error) {
+    if (!call.request.lazy || call.request.op === 'look') throw error;
+    contract.warn(`view() or changes() failed: ${messageOf(error)}`);
   }
 
+  /**
+   * Adds to a message what each of its requested viewers sees change.
+   * @param {Message} message
+   * @param {unknown} state
+   * @param {0 | 1 | 'all'} to
+   * @param {{ type: string, data: unknown }} told
+   */
+  function observeMessage(message, state, to, told) {
+    const { viewName, hasChanges } = loaded;
+    /** @type {string | undefined} */
+    let wholeState;
+    for (const viewer of call.request.views) {
+      if (to !== 'all' && viewer !== to && viewer !== 'report') continue;
+      const addView = (/** @type {string} */ text) => message.views.push(`"${viewer}":${text}`);
+      const add = (/** @type {unknown} */ result) => {
+        const changes = contract.readChanges(result);
+        if (changes === false) return undefined;
+        if (changes !== true) return message.changes.push(`"${viewer}":${json(changes, 'what changes() returns')}`);
+        if (viewName !== null) return andThen(unobtrusively(viewName, state, viewer), (view) => addView(viewJson(view, viewer)));
+        wholeState ??= viewJson(state, viewer);
+        return addView(wholeState);
+      };
+      try {
+        const added = andThen(hasChanges ? unobtrusively('changes', state, viewer, told) : true, add);
+        if (isPromise(added)) call.observations.push(track(added, hasChanges ? 'changes' : 'view'));
+      } catch (error) {
+        viewerFailed(error);
+      }
+    }
+  }
+
+  /** The synchronous part of `observe`, for use while the rules are acting. @param {string} name @param {unknown[]} given */
+  function unobtrusively(name, ...given) {
+    const { mutedIn } = call;
+    const stream = environment.forkRandom();
+    call.mutedIn = name;
+    try {
+      return rules[name](...given);
+    } finally {
+      call.mutedIn = mutedIn;
+      environment.restoreRandom(stream);
+    }
+  }
+
+  /** @param {0 | 1 | 'all'} to @param {string} type @param {unknown} data */
   function tell(to, type, data = {}) {
     if (call === null) throw new Error('tell() works only while the rules are called');
-    if (to !== 'all' && to !== 0 && to !== 1) {
-      throw new TypeError(`tell() begins with whom it is for: 'all', 0 or 1, not ${shown(to)}`);
-    }
-    if (typeof type !== 'string' || type === '') {
-      throw new TypeError(`the second thing tell() takes is the message's type, a text, not ${shown(type)}`);
+    if (call.request.op === 'load') return;
+    contract.checkMessage(to, type, loaded.about.wire);
+    if (call.mutedIn !== null) {
+      contract.warn(`tell() has no effect in ${call.mutedIn}()`);
+      return;
     }
     if (call.messages.length >= MESSAGES_MAX) throw new Error(`more than ${MESSAGES_MAX} messages in one call`);
-    const state = rules.views === 'message' ? battles.get(call.request.battle) : undefined;
-    const seen = state === undefined ? '' : `,"views":${views(state.value)}`;
-    call.messages.push(`{"to":${stringify(to)},"type":${stringify(type)},"data":${json(data, `the data of ${type}`)}${seen}}`);
+    const head = `"to":${stringify(to)},"type":${stringify(type)},"data":${json(data, `the data of ${type}`)}`;
+    const message = { head, views: [], changes: [] };
+    const state = loaded.about.views === 'message' ? battles.get(call.request.battle) : undefined;
+    if (state !== undefined) observeMessage(message, state.value, to, { type, data });
+    call.messages.push(message);
+    call.hasToldEnd ||= type === 'BATTLE_END';
   }
 
-  const actions = {
-    /** The set-up is all there is, so that a `start` that takes long can be waited for like any other call. */
-    start: ({ battle, players }) => {
-      const state = rules.start(players, tell);
-      if (typeof state?.then === 'function') {
-        return state.then((value) => {
-          battles.set(battle, { value });
-        });
-      }
-      battles.set(battle, { value: state });
-      return undefined;
-    },
-    choose: ({ battle, seat, choice }) => rules.choose(stateOf(battle), seat, choice, tell),
-    timeout: ({ battle, seat }) => {
-      const state = stateOf(battle);
-      if (rules.timeout) return rules.timeout(state, seat, tell);
-      const [first] = rules.choices(state, seat);
-      return first === undefined ? undefined : rules.choose(state, seat, first, tell);
-    },
-    leave: ({ battle, seat }) => rules.leave?.(stateOf(battle), seat, tell),
-    /** Changes nothing: only what `leave` says is wanted. */
-    look: () => undefined,
-    drop: ({ battle }) => {
-      battles.delete(battle);
-    },
-    team: ({ team }) => {
-      const refused = rules.checkTeam?.(team);
-      call.refused = refused === undefined || refused === null || refused === true ? null : String(refused || 'this team may not play');
-    },
-    about: () => undefined,
-  };
+  /** @param {Message} message */
+  function messageJson({ head, views, changes }) {
+    const member = (/** @type {string} */ name, /** @type {string[]} */ parts) => (parts.length > 0 ? `,"${name}":{${parts.join()}}` : '');
+    return `{${head}${member('views', views)}${member('changes', changes)}}`;
+  }
 
+  /** @param {number} battle */
   function stateOf(battle) {
     const state = battles.get(battle);
     if (state === undefined) throw new Error('start() gave no state');
     return state.value;
   }
 
-  function fault(error) {
-    const isError = error instanceof Error || typeof error?.message === 'string';
-    const message = isError ? `${error.name ?? 'Error'}: ${error.message}` : `thrown: ${shown(error)}`;
-    return stringify({ fault: message, stack: isError ? String(error.stack ?? '') : '', log: lines });
+  /** Calls `start` or `load`, and keeps the state. @param {string} name @param {number} battle @param {unknown[]} given */
+  function create(name, battle, ...given) {
+    battles.delete(battle);
+    return andThen(rules[name](...given), (value) => {
+      contract.checkState(value, name);
+      battles.set(battle, { value });
+    });
   }
 
-  /** What the rules offer this seat, and how the battle stands. */
-  function outcome(state) {
-    const end = rules.end(state) ?? null;
-    if (end !== null) {
-      const { winner = null, reason = 'finished' } = end;
-      if (winner !== null && winner !== 0 && winner !== 1) {
-        throw new TypeError(`end() gives {winner: 0, 1 or null}, not ${shown(end)}`);
-      }
-      return `"choices":[[],[]],"end":${stringify({ winner, reason: String(reason) })}`;
+  /** Calls a function that changes the state. @param {string} name @param {number} battle @param {unknown[]} given */
+  function mutate(name, battle, ...given) {
+    const state = stateOf(battle);
+    return andThen(rules[name](state, ...given), (result) => contract.checkMutation(result, state, name));
+  }
+
+  /** @param {{ rule_set?: object }} request */
+  const ruleSetOf = (request) => request.rule_set ?? parse(DEFAULT_RULE_SET);
+
+  /** The requests that change a battle. @type {Record<string, (request: any) => unknown>} */
+  const actions = {
+    start: (request) => create('start', request.battle, request.players, tell, ruleSetOf(request)),
+    load: ({ battle, saved }) => {
+      if (!loaded.about.saves) throw new Error('the rules have no save() and load()');
+      return create('load', battle, saved, tell);
+    },
+    choose: ({ battle, seat, choice }) => mutate('choose', battle, seat, choice, tell),
+    timeout: ({ battle, seat }) => {
+      if (rules.timeout) return mutate('timeout', battle, seat, tell);
+      return andThen(rules.choices(stateOf(battle), seat), (choices) => {
+        const [first] = contract.readList(choices, 'choices');
+        return first === undefined ? undefined : mutate('choose', battle, seat, first, tell);
+      });
+    },
+    leave: ({ battle, seat, reason = 'surrender' }) => loaded.about.leave && mutate('leave', battle, seat, tell, reason),
+  };
+
+  /** How the battle stands and what each seat may choose. @param {unknown} state @returns {Steps} */
+  function* outcome(state) {
+    const end = contract.readEnd(yield* query('end', state));
+    if (end !== null) return { hasEnded: true, text: `"choices":[[],[]],"end":${stringify(end)}` };
+    if (call.hasToldEnd && call.request.op !== 'leave' && loaded.about.wire === 'plain') {
+      contract.warn('tell() sends BATTLE_END, but end() says that the battle goes on');
     }
-    const offers = [0, 1].map((seat) => {
-      const choices = rules.choices(state, seat) ?? [];
-      if (!Array.isArray(choices)) throw new TypeError(`choices() gives a list, not ${shown(choices)}`);
-      return `[${choices.map((choice) => json(choice, 'a choice')).join()}]`;
-    });
-    return `"choices":[${offers.join()}],"end":null`;
+    const offers = [];
+    for (const seat of [0, 1]) {
+      const choices = contract.readList(yield* query('choices', state, seat), 'choices');
+      offers.push(`[${choices.map((choice) => json(choice, 'a choice', 'returned')).join()}]`);
+    }
+    return { hasEnded: false, text: `"choices":[${offers.join()}],"end":null` };
+  }
+
+  /** The requested views of the state as it is now. @param {unknown} state @returns {Steps} */
+  function* views(state) {
+    const seen = [];
+    let text;
+    for (const viewer of call.request.views) {
+      try {
+        if (loaded.viewName === null) text ??= viewJson(state, viewer);
+        else text = viewJson(yield* observe(loaded.viewName, state, viewer), viewer);
+        seen.push(`"${viewer}":${text}`);
+      } catch (error) {
+        viewerFailed(error);
+      }
+    }
+    return `"views":{${seen.join()}}`;
+  }
+
+  /** What is wrong with a state by the author's own word, and what each seat must not learn. @returns {Steps} */
+  function* broken(/** @type {unknown} */ state) {
+    const wrong = rules.invariant ? contract.readInvariant(yield* observe('invariant', state)) : null;
+    const hidden = [[], []];
+    for (const seat of rules.hidden ? [0, 1] : []) {
+      hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
+    }
+    return `"broken":${json({ wrong, hidden }, 'what hidden() returns', 'internal')}`;
+  }
+
+  /** Runs an action and everything that it leaves to promises. @param {any} request @returns {Steps} */
+  function* act(request) {
+    const acted = actions[request.op](request);
+    const pending = isPromise(acted) ? track(acted, request.op) : null;
+    yield;
+    if (pending !== null) resultOf(pending);
+    for (const observation of call.observations) {
+      try {
+        resultOf(observation);
+      } catch (error) {
+        viewerFailed(error);
+      }
+    }
+  }
+
+  /** Handles a request about a battle. @param {any} request @returns {Steps} The members of the answer. */
+  function* play(request) {
+    const { op, lazy } = request;
+    if (op !== 'look') yield* act(request);
+    if (op === 'look' && !battles.has(request.battle)) return [];
+    const state = stateOf(request.battle);
+    const members = [`"messages":[${call.messages.map(messageJson).join()}]`];
+    let needsViews = !lazy || op === 'look' || op === 'load' || call.messages.length > 0 || loaded.about.wire === 'plain';
+    if (!lazy || op !== 'look') {
+      const { hasEnded, text } = yield* outcome(state);
+      members.push(text);
+      needsViews ||= hasEnded;
+    }
+    if (needsViews) members.push(yield* views(state));
+    if (request.state) {
+      // With both hooks the state itself never leaves the interpreter, so it may hold anything.
+      const isOpaque = loaded.about.saves && loaded.viewName !== null;
+      const shownState = isOpaque ? ((yield* observe('save', state)) ?? null) : state;
+      members.push(`"state":${json(shownState, isOpaque ? 'what save() returns' : 'the state', 'internal')}`);
+    }
+    if (request.check) members.push(yield* broken(state));
+    return members;
+  }
+
+  /** @param {any} request @returns {Steps} The answer. */
+  function* respond(request) {
+    if (request.op === 'save') {
+      const saved = loaded.about.saves ? yield* observe('save', stateOf(request.battle)) : null;
+      // Not passed through `wellFormed`: `load` must get back exactly this.
+      return `{"saved":${contract.json(saved ?? null, 'what save() returns', null)}}`;
+    }
+    let members;
+    if (request.op === 'team') {
+      const result = rules.checkTeam === undefined || rules.checkTeam === null ? null : yield* query('checkTeam', request.team, ruleSetOf(request));
+      members = [`"refused":${stringify(contract.readRefusal(result))}`];
+    } else {
+      members = yield* play(request);
+    }
+    members.push(`"log":${stringify(environment.lines())}`, `"warnings":${stringify(contract.takeWarnings())}`);
+    return wellFormed(`{${members.join()}}`);
+  }
+
+  /** Replaces unpaired surrogates, which UTF-8 can't hold, with U+FFFD. @param {string} text Made by `JSON.stringify`. */
+  function wellFormed(text) {
+    if (!text.includes('\\ud')) return text;
+    return text.replace(/\\(?:\\|ud[89a-f][0-9a-f]{2})/g, (found) => (found.length === 2 ? found : '\\ufffd'));
+  }
+
+  /** @param {any} error */
+  const isError = (error) => error instanceof Error || typeof error?.message === 'string';
+  /** @param {any} error */
+  const messageOf = (error) => (isError(error) ? `${error.name ?? 'Error'}: ${error.message}` : `thrown: ${shown(error)}`);
+
+  /** Runs the call up to its next wait, or to its answer. */
+  function advance() {
+    try {
+      const { done, value } = call.steps.next();
+      if (done) call.answer = value;
+    } catch (error) {
+      const stack = isError(error) ? String(error.stack ?? '') : '';
+      call.answer = wellFormed(stringify({ fault: messageOf(error), stack, log: environment.lines() }));
+    }
   }
 
   return {
-    /** Takes whatever may be what the bundle exports; gives what there is to know of it. */
+    /** Takes whatever may be what the bundle exports; gives what there is to know of it. @param {unknown[]} exported */
     load(exported) {
-      const found = exported
-        .flatMap((it) => [it?.default?.default, it?.default, it?.rules, it])
-        .find((candidate) => typeof candidate?.start === 'function');
-      if (found === undefined) {
-        throw new TypeError('the bundle exports no rules: export default { start, choices, choose, end }');
-      }
-      const missing = ['choices', 'choose', 'end'].filter((name) => typeof found[name] !== 'function');
-      if (missing.length > 0) throw new TypeError(`the rules lack ${missing.join(', ')}`);
-      rules = found;
-      return stringify({
-        wire: rules.wire === 'battle' ? 'battle' : 'plain',
-        teams: rules.teams ?? [null],
-        leave: typeof rules.leave === 'function',
-        views: rules.views === 'message' ? 'message' : 'choice',
-        log: lines.splice(0),
-      });
+      ({ rules, ...loaded } = contract.readExports(exported));
+      return wellFormed(stringify({ ...loaded.about, log: environment.lines(), warnings: contract.takeWarnings() }));
     },
 
-    /** The first half of a call. */
+    /** Begins a call. @param {string} text The request. */
     enter(text) {
       const request = parse(text);
-      call = { request, messages: [], waits: false, error: null, refused: undefined };
-      lines = [];
-      seed(request);
-      try {
-        const acted = actions[request.op](request);
-        if (typeof acted?.then === 'function') {
-          call.waits = true;
-          const { then } = acted;
-          const under = call;
-          then.call(
-            acted,
-            () => {
-              under.waits = false;
-            },
-            (error) => {
-              under.waits = false;
-              under.error = { error };
-            },
-          );
-        }
-      } catch (error) {
-        call.error = { error };
-      }
+      call = { request, steps: respond(request), messages: [], observations: [], mutedIn: null, hasToldEnd: false, answer: null };
+      environment.reset(request.seed, request.now);
+      contract.takeWarnings();
+      advance();
     },
 
-    /** The second half. */
+    /** Continues the call. @returns {string | null} The answer, or null if promise jobs have to run first. */
     leave() {
-      const { request, messages, waits, error, refused } = call;
-      try {
-        if (error !== null) return fault(error.error);
-        if (waits) {
-          throw new Error(`${request.op}() waits for something that never comes: rules have no timers, files or network`);
-        }
-        const state = battles.get(request.battle);
-        const log = `"log":${stringify(lines)}`;
-        if (state === undefined) {
-          if (request.op === 'start') throw new Error('start() gave no state');
-          return `{${refused === undefined ? '' : `"refused":${stringify(refused)},`}${log}}`;
-        }
-        if (state.value === undefined) throw new Error('start() gave no state');
-        const told = `"messages":[${messages.join()}]`;
-        const seen = `"views":${views(state.value)}`;
-        const whole = request.state ? `,"state":${json(state.value, 'the state')}` : '';
-        const checked = request.check ? `,"broken":${stringify(broken(state.value))}` : '';
-        return `{${told},${outcome(state.value)},${seen},${log}${whole}${checked}}`;
-      } catch (thrown) {
-        return fault(thrown);
-      } finally {
-        call = null;
-      }
+      if (call.answer === null) advance();
+      const { answer } = call;
+      if (answer !== null) call = null;
+      return answer;
+    },
+
+    /** Frees a battle's state. @param {number} battle */
+    forget(battle) {
+      battles.delete(battle);
     },
   };
-
-  /** What is wrong with a state by the author's own word, and what each seat must not learn. */
-  function broken(state) {
-    const said = rules.invariant?.(state);
-    const wrong = said === undefined || said === null || said === true ? null : String(said || 'invariant() gave false');
-    const hidden = [0, 1].map((seat) => rules.hidden?.(state, seat) ?? []);
-    return { wrong, hidden };
-  }
-})();
+};

@@ -94,8 +94,9 @@ struct Said {
 impl Live {
     /// Begins a battle.
     pub(super) fn begin(pool: &Arc<Pool>, setup: &Setup) -> Result<Self, Fault> {
-        let players =
-            to_raw_value(&setup.players).map_err(|error| Fault::Gone(error.to_string()))?;
+        let unwritable = |error: serde_json::Error| Fault::Gone(error.to_string());
+        let players = to_raw_value(&setup.players).map_err(unwritable)?;
+        let rule_set = to_raw_value(&pool.rule_sets().first()).map_err(unwritable)?;
         let mut desk = pool.desk();
         desk.allow(CALL_MAX);
         let mut live = Self {
@@ -107,7 +108,8 @@ impl Live {
             offers: Offers::default(),
             end: None,
         };
-        let mut said = live.ask(&Order::Start { players: &players }, setup.start, &[])?;
+        let mut said =
+            live.ask(&Order::Start { players: &players, rule_set: &rule_set }, setup.start, &[])?;
         said.log = [&pool.about().log[..], &said.log].concat();
         live.keep(Kind::Start, None, None, said);
         Ok(live)
@@ -115,8 +117,10 @@ impl Live {
 
     fn ask(&mut self, order: &Order<'_>, at: Moment, views: &[Viewer]) -> Result<Said, Fault> {
         let seed = seed_of(&self.seed, at.draw);
-        self.desk
-            .ask_for(order, &Wanted { seed: &seed, now: at.at, views, state: false, check: false })
+        self.desk.ask_for(
+            order,
+            &Wanted { seed: &seed, now: at.at, views, state: false, check: false, lazy: false },
+        )
     }
 
     fn keep(&mut self, kind: Kind, seat: Option<usize>, choice: Option<Box<RawValue>>, said: Said) {

@@ -1,0 +1,98 @@
+//! An edit of a view, as the `changes` function of the rules describes it.
+
+use serde::{Deserialize, Deserializer};
+use serde_json::Value as Json;
+
+/// Sets or removes one value in a view.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct Change {
+    /// Object keys and array indexes, outermost first. Empty for the whole view.
+    pub path: Vec<Json>,
+    /// The new value. `None` removes the member, or the array item, after which later items move up.
+    #[serde(default, deserialize_with = "present")]
+    pub value: Option<Json>,
+}
+
+/// Keeps `null` apart from a missing value.
+fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(from).map(Some)
+}
+
+impl Change {
+    /// Applies the change. Returns false, and leaves the view as it was, if the path does not fit.
+    ///
+    /// Everything but the last part of the path must exist. An index equal to an array's length appends.
+    pub fn apply(&self, view: &mut Json) -> bool {
+        let Some((last, parents)) = self.path.split_last() else {
+            return self.value.as_ref().map(|value| view.clone_from(value)).is_some();
+        };
+        let parent = parents.iter().try_fold(view, |parent, part| match parent {
+            Json::Object(members) => members.get_mut(&key(part)?),
+            Json::Array(items) => items.get_mut(index(part)?),
+            _ => None,
+        });
+        match (parent, self.value.clone()) {
+            (Some(Json::Object(members)), value) => {
+                let Some(key) = key(last) else { return false };
+                match value {
+                    Some(value) => members.insert(key, value),
+                    None => members.remove(&key),
+                };
+            }
+            (Some(Json::Array(items)), value) => match (index(last), value) {
+                (Some(at), Some(value)) if at < items.len() => items[at] = value,
+                (Some(at), Some(value)) if at == items.len() => items.push(value),
+                (Some(at), None) if at < items.len() => drop(items.remove(at)),
+                _ => return false,
+            },
+            _ => return false,
+        }
+        true
+    }
+}
+
+/// As in JavaScript, a number also names a member of an object.
+fn key(part: &Json) -> Option<String> {
+    part.as_str().map(str::to_owned).or_else(|| Some(part.as_u64()?.to_string()))
+}
+
+fn index(part: &Json) -> Option<usize> {
+    part.as_u64()?.try_into().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn applied(change: &str) -> Option<Json> {
+        let before = json!({"a": [1, 2], "7": 0});
+        let mut view = before.clone();
+        let fits = serde_json::from_str::<Change>(change).unwrap().apply(&mut view);
+        assert!(fits || view == before);
+        fits.then_some(view)
+    }
+
+    #[test]
+    fn changes_set_append_and_remove() {
+        for (change, expected) in [
+            (r#"{"path":["a",0],"value":null}"#, json!({"a": [null, 2], "7": 0})),
+            (r#"{"path":["a",2],"value":3}"#, json!({"a": [1, 2, 3], "7": 0})),
+            (r#"{"path":["a",0]}"#, json!({"a": [2], "7": 0})),
+            (r#"{"path":[7]}"#, json!({"a": [1, 2]})),
+            (r#"{"path":[],"value":1}"#, json!(1)),
+        ] {
+            assert_eq!(applied(change), Some(expected), "{change}");
+        }
+    }
+
+    #[test]
+    fn a_path_that_does_not_fit_changes_nothing() {
+        for path in [r#"["a",3]"#, r#"["a","x"]"#, r#"["b","c"]"#, r#"["7",0]"#, r#"["a",-1]"#] {
+            assert_eq!(applied(&format!(r#"{{"path":{path},"value":1}}"#)), None, "{path}");
+        }
+        assert_eq!(applied(r#"{"path":[]}"#), None);
+        assert_eq!(applied(r#"{"path":["a",2]}"#), None);
+    }
+}

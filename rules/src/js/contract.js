@@ -1,0 +1,290 @@
+// biome-ignore-all lint/suspicious/noShadowRestrictedNames: rules may replace the globals, which must not affect this file.
+// biome-ignore-all lint/suspicious/noRedundantUseStrict: this is a script.
+// Checks everything that rules export or return against rules.d.ts. A value that has no usable meaning throws. A value
+// that can be played but is probably a mistake gets a warning: a cluster logs those, and `rules test` fails on them.
+// Evaluates to a function that takes the value of environment.js.
+(/** @type {{ shown(value: unknown): string }} */ environment) => {
+  'use strict';
+  const { shown } = environment;
+  const { Array, Map, Math, Number, Object, Set, String, Symbol, TypeError } = globalThis;
+  const { stringify } = JSON;
+
+  /** Warnings of one call or of loading; further ones are dropped. */
+  const WARNINGS_MAX = 10;
+  /** Characters of a value that a message quotes. */
+  const QUOTED_CHARS_MAX = 80;
+
+  const REQUIRED = ['start', 'choices', 'choose', 'end'];
+  const OPTIONAL = ['view', 'changes', 'timeout', 'leave', 'checkTeam', 'save', 'load', 'invariant', 'hidden'];
+  const SETTINGS = { wire: ['plain', 'battle'], views: ['choice', 'message'] };
+  const EXPORTS = [...REQUIRED, ...OPTIONAL, ...Object.keys(SETTINGS), 'teams'];
+
+  /** @type {string[]} */
+  const warnings = [];
+
+  /** @param {string} text */
+  function warn(text) {
+    if (warnings.length < WARNINGS_MAX && !warnings.includes(text)) warnings.push(text);
+  }
+
+  /** @param {unknown} value */
+  const quoted = (value) => (typeof value === 'string' ? stringify(value) : shown(value)).slice(0, QUOTED_CHARS_MAX);
+  /** @param {unknown} value */
+  const isNothing = (value) => value === undefined || value === null;
+  /** @param {any} value @returns {value is Record<string, any>} */
+  const isObject = (value) => typeof value === 'object' && value !== null;
+  /** @param {any} value */
+  const isIterable = (value) => isObject(value) && typeof value[Symbol.iterator] === 'function';
+
+  /** Whether `name` is `known` apart from case, separators and one typo. @param {string} name @param {string} known */
+  function resembles(name, known) {
+    const [a, b] = [name, known].map((text) => text.toLowerCase().replace(/[_-]/g, ''));
+    let at = 0;
+    while (at < Math.min(a.length, b.length) && a[at] === b[at]) at += 1;
+    const isSwapped = a[at] === b[at + 1] && a[at + 1] === b[at] && a.slice(at + 2) === b.slice(at + 2);
+    return isSwapped || [[1, 1], [1, 0], [0, 1]].some(([left, right]) => a.slice(at + left) === b.slice(at + right));
+  }
+
+  /** Property names, including the methods of a class. @param {object} object @returns {string[]} */
+  function namesOf(object) {
+    const parent = Object.getPrototypeOf(object);
+    const inherits = parent !== null && parent !== Object.prototype && parent !== Object.getPrototypeOf(namesOf);
+    return [...Object.getOwnPropertyNames(object), ...(inherits ? namesOf(parent) : [])];
+  }
+
+  /** Finds the rules among what a bundle exports. @param {any[]} exported @returns {Record<string, any>} */
+  function findRules(exported) {
+    const candidates = exported.flatMap((it) => [it?.default?.default, it?.default, it?.rules, it]);
+    const Class = candidates.find((it) => typeof it?.prototype?.start === 'function');
+    const rules = candidates.find((it) => typeof it?.start === 'function') ?? (Class && new Class());
+    if (rules === undefined) {
+      throw new TypeError('the bundle exports no rules: export default { start, choices, choose, end }');
+    }
+    const missing = REQUIRED.filter((name) => typeof rules[name] !== 'function');
+    if (missing.length > 0) throw new TypeError(`the rules lack ${missing.join(', ')}`);
+    for (const name of OPTIONAL.filter((it) => rules[it] === undefined)) {
+      if (candidates.some((it) => isObject(it) && typeof it[name] === 'function')) {
+        warn(`${name}() is exported beside the rules object and is ignored: make it a member of that object`);
+      }
+    }
+    return rules;
+  }
+
+  /** Warns of exports with a wrong type or value. @param {Record<string, any>} rules */
+  function checkExportTypes(rules) {
+    for (const name of OPTIONAL.filter((it) => it in rules && typeof rules[it] !== 'function')) {
+      // A `view` that is undefined by accident would reveal the state.
+      if (!isNothing(rules[name]) || name === 'view') warn(`\`${name}\` must be a function, not ${quoted(rules[name])}`);
+    }
+    for (const [name, allowed] of Object.entries(SETTINGS)) {
+      if (!isNothing(rules[name]) && !allowed.includes(rules[name])) {
+        warn(`\`${name}\` must be '${allowed.join("' or '")}', not ${quoted(rules[name])}`);
+      }
+    }
+    if ((typeof rules.save === 'function') !== (typeof rules.load === 'function')) {
+      warn('save() and load() work only together, and the rules have just one of them');
+    }
+  }
+
+  /**
+   * Warns of misspelt exports.
+   * @param {Record<string, any>} rules
+   * @returns {string | null} The name of the view function. A misspelt one is used, because ignoring it reveals the state.
+   */
+  function checkExportNames(rules) {
+    const names = namesOf(rules);
+    const unknown = names.filter((name) => !EXPORTS.includes(name) && name !== 'name');
+    for (const known of EXPORTS.filter((name) => rules[name] === undefined)) {
+      const name = unknown.find((it) => resembles(it, known) && (typeof rules[it] === 'function') === OPTIONAL.includes(known));
+      if (name !== undefined) warn(`the rules have \`${name}\` but no \`${known}\`: is it misspelt?`);
+    }
+    if (rules.view) return 'view';
+    const misspelt = names.find((name) => resembles(name, 'view') && typeof rules[name] === 'function');
+    const similar = names.find((name) => /^view|View|_view/.test(name) && typeof rules[name] === 'function');
+    if (misspelt === undefined && similar !== undefined) {
+      warn(`the rules have \`${similar}\` but no \`view\`, so everybody sees the whole state`);
+    }
+    return misspelt ?? null;
+  }
+
+  /**
+   * Says what JSON would lose of one value, not counting its members.
+   * @param {any} value
+   * @param {boolean} isInArray
+   * @param {Strictness} strictness
+   * @returns {string | null}
+   *
+   * @typedef {'internal' | 'sent' | 'returned'} Strictness `internal`: only test tools see the JSON. `sent`: clients get
+   *   it. `returned`: the rules get it back in place of the value.
+   */
+  function lossOf(value, isInArray, strictness) {
+    if (value instanceof Map) return 'a Map';
+    if (value instanceof Set) return 'a Set';
+    if (Number.isNaN(value)) return 'NaN';
+    if (strictness === 'internal') return null;
+    if (typeof value === 'number') return Number.isFinite(value) ? null : String(value);
+    if (typeof value === 'function' || typeof value === 'symbol') return `a ${typeof value}`;
+    if (value === undefined) return isInArray ? 'undefined' : null;
+    if (!isObject(value) || Array.isArray(value)) return null;
+    const prototype = Object.getPrototypeOf(value);
+    if (prototype === null || prototype === Object.prototype) return null;
+    const hasGetters = Object.values(Object.getOwnPropertyDescriptors(prototype)).some(({ get }) => get);
+    const keepsData = !hasGetters && !isIterable(value) && Object.keys(value).length > 0;
+    return keepsData && strictness === 'sent' ? null : `an instance of ${value.constructor?.name || 'a class'}`;
+  }
+
+  /** A replacer for `JSON.stringify` that changes nothing and warns of losses. @param {string} what @param {Strictness} strictness */
+  function lossDetector(what, strictness) {
+    /** @type {Map<object, string>} */
+    const paths = new Map();
+    /** @this {any} @param {string} key @param {any} value */
+    return function detect(key, value) {
+      const isInArray = Array.isArray(this);
+      // A Date comes back as a string.
+      const original = strictness === 'returned' && typeof value === 'string' ? this[key] : value;
+      const loss = lossOf(original, isInArray, strictness);
+      if (loss === null && !isObject(value)) return value;
+      const parent = paths.get(this);
+      const path = parent === undefined ? '' : `${parent}${isInArray ? `[${key}]` : `.${key}`}`;
+      if (loss !== null) warn(`${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON does not keep`);
+      if (isObject(value)) paths.set(value, path);
+      return value;
+    };
+  }
+
+  /**
+   * Serialises a value that must be JSON.
+   * @param {unknown} value
+   * @param {string} what Names the value in errors and warnings.
+   * @param {Strictness | null} strictness `null` skips the search for losses, which is slow.
+   * @returns {string}
+   */
+  function json(value, what, strictness) {
+    let text;
+    try {
+      text = strictness === null ? stringify(value) : stringify(value, lossDetector(what, strictness));
+    } catch (error) {
+      throw new TypeError(`${what} is no JSON: ${error?.message}`);
+    }
+    if (text === undefined) throw new TypeError(`${what} is no JSON: ${String(value)}`);
+    return text;
+  }
+
+  /** @param {unknown} teams @returns {unknown[]} */
+  function readTeams(teams) {
+    if (isNothing(teams)) return [null];
+    if (!Array.isArray(teams)) throw new TypeError(`\`teams\` must be an array, not ${quoted(teams)}`);
+    json(teams, '`teams`', 'sent');
+    return teams;
+  }
+
+  /** @param {unknown} key */
+  const isPathKey = (key) => typeof key === 'string' || (Number.isSafeInteger(key) && Number(key) >= 0);
+
+  return {
+    json,
+    warn,
+
+    /** @returns {string[]} The warnings since this was last called. */
+    takeWarnings: () => warnings.splice(0),
+
+    /** Finds and checks the rules of a bundle. @param {any[]} exported */
+    readExports(exported) {
+      const rules = findRules(exported);
+      checkExportTypes(rules);
+      const viewName = checkExportNames(rules);
+      const hasChanges = typeof rules.changes === 'function';
+      const about = {
+        wire: rules.wire === 'battle' ? 'battle' : 'plain',
+        teams: readTeams(rules.teams),
+        leave: typeof rules.leave === 'function',
+        views: hasChanges || rules.views === 'message' ? 'message' : 'choice',
+        saves: typeof rules.save === 'function' && typeof rules.load === 'function',
+      };
+      return { rules, viewName, hasChanges, about };
+    },
+
+    /** Checks the result of `start` or `load`. @param {unknown} state @param {string} name */
+    checkState(state, name) {
+      if (state === undefined) throw new TypeError(`${name}() gave no state`);
+      if (!isObject(state)) warn(`${name}() must return an object that choose() can change, not ${quoted(state)}`);
+    },
+
+    /** Checks the result of `choose`, `timeout` or `leave`. @param {any} result @param {any} state @param {string} name */
+    checkMutation(result, state, name) {
+      if (!isObject(result) || !isObject(state) || result === state) return;
+      const keys = Object.keys(state);
+      if (keys.length > 0 && keys.every((key) => key in result)) {
+        warn(`${name}() returns a new state, which is ignored: change the state that it is given`);
+      }
+    },
+
+    /** Checks the arguments of `tell`. @param {unknown} to @param {unknown} type @param {string} wire */
+    checkMessage(to, type, wire) {
+      if (to !== 'all' && to !== 0 && to !== 1) {
+        throw new TypeError(`tell() begins with whom it is for: 'all', 0 or 1, not ${shown(to)}`);
+      }
+      if (typeof type !== 'string' || type === '') {
+        throw new TypeError(`the second thing tell() takes is the message's type, a text, not ${shown(type)}`);
+      }
+      if (wire === 'plain' && (type === 'BATTLE_START' || type === 'TURN_ACTION')) {
+        warn(`tell() sends ${type}, which the server sends too: choose another type, or set wire: 'battle'`);
+      }
+      if (wire === 'plain' && type === 'BATTLE_END' && to !== 'all') {
+        warn("tell() sends BATTLE_END to one player, so the other gets none: send it to 'all'");
+      }
+    },
+
+    /** @param {any} end The result of `end`. @returns {{ winner: 0 | 1 | null, reason: string } | null} */
+    readEnd(end) {
+      if (!end) return null;
+      const { winner = null, reason = 'finished' } = end;
+      const expected = () => `end() gives {winner: 0, 1 or null}, not ${quoted(end)}`;
+      if (typeof end === 'number' || (winner !== null && winner !== 0 && winner !== 1)) throw new TypeError(expected());
+      if (end.winner === undefined) warn(`${expected()}, which counts as a draw`);
+      if (typeof reason !== 'string') warn(`the reason that end() returns must be a string, not ${quoted(reason)}`);
+      for (const key of isObject(end) && end.reason === undefined ? Object.keys(end) : []) {
+        if (key !== 'reason' && resembles(key, 'reason')) warn(`end() returns \`${key}\` but no \`reason\`: is it misspelt?`);
+      }
+      return { winner, reason: String(reason) };
+    },
+
+    /** @param {any} list The result of `choices` or `hidden`. @param {string} name @returns {unknown[]} */
+    readList(list, name) {
+      if (Array.isArray(list)) return list;
+      if (!list) return [];
+      if (isIterable(list) && !(list instanceof Map)) return [...list];
+      throw new TypeError(`${name}() gives a list, not ${quoted(list)}`);
+    },
+
+    /** @param {any} result The result of `changes`. @returns {boolean | { path: unknown[], value: unknown }[]} */
+    readChanges(result) {
+      if (!result || result === true) return result === true;
+      const isChange = (/** @type {any} */ it) => Array.isArray(it) && it.length <= 2 && Array.isArray(it[0]) && it[0].every(isPathKey);
+      const list = isIterable(result) ? [...result] : null;
+      if (!list?.every(isChange)) {
+        throw new TypeError(`changes() must return a boolean or a list of [path, value], not ${quoted(result)}`);
+      }
+      return list.length > 0 && list.map(([path, value]) => ({ path, value }));
+    },
+
+    /** An unclear answer refuses the team. @param {any} result The result of `checkTeam`. @returns {string | null} */
+    readRefusal(result) {
+      if (isNothing(result) || result === true || (Array.isArray(result) && result.length === 0)) return null;
+      if (result === false) return 'this team may not play';
+      const isText = (/** @type {unknown} */ it) => typeof it === 'string' && it !== '';
+      if (isText(result) || isText(result.message) || (Array.isArray(result) && result.every(isText))) {
+        return String(result.message ?? result);
+      }
+      const text = `checkTeam() must return nothing to accept a team or a text to refuse it, not ${quoted(result)}`;
+      warn(text);
+      return text;
+    },
+
+    /** @param {any} result The result of `invariant`. @returns {string | null} What is wrong with the state. */
+    readInvariant(result) {
+      if (isNothing(result) || result === true || (Array.isArray(result) && result.length === 0)) return null;
+      return isObject(result) || !result ? `invariant() gave ${quoted(result)}` : String(result);
+    },
+  };
+};

@@ -1,0 +1,56 @@
+//! The memory limit of a runner.
+//!
+//! Rules can catch the interpreter's out-of-memory exception and carry on with a result that depends on their neighbours.
+//! So a runner process measures itself after each call, and the interpreter refuses allocations only well above the limit.
+//! A call that starts within the limit therefore sees that exception only if it needs more than half the limit by itself.
+
+use std::fs::File;
+use std::os::unix::fs::FileExt as _;
+use std::time::Duration;
+
+use crate::usage::memory_of;
+
+/// The peak is slower to read than the current size, and a call that is shorter than this can't have filled much memory.
+const PEAK_CHECK_FROM: Duration = Duration::from_millis(5);
+
+/// Measures the memory that this process has taken since the meter was made.
+pub(crate) struct Meter {
+    /// `None` if the process does other work too, or has no `/proc`.
+    statm: Option<File>,
+    limit: usize,
+    data_at_start: usize,
+    resident_at_start: u64,
+}
+
+impl Meter {
+    pub(crate) fn new(limit: usize, is_alone: bool) -> Self {
+        let statm = is_alone.then(|| File::open("/proc/self/statm").ok()).flatten();
+        let resident_at_start = memory_of(std::process::id(), "VmRSS:").unwrap_or(0);
+        let meter = Self { statm, limit, data_at_start: 0, resident_at_start };
+        Self { data_at_start: meter.used(), ..meter }
+    }
+
+    /// The size at which the interpreter itself refuses allocations.
+    pub(crate) fn hard_limit(&self) -> usize {
+        if self.statm.is_some() { self.limit.saturating_add(self.limit / 2) } else { self.limit }
+    }
+
+    /// Bytes allocated now; 0 if that is unknown.
+    pub(crate) fn used(&self) -> usize {
+        let pages = || {
+            let mut text = [0; 128];
+            let length = self.statm.as_ref()?.read_at(&mut text, 0).ok()?;
+            str::from_utf8(&text[..length]).ok()?.split(' ').nth(5)?.parse::<usize>().ok()
+        };
+        (pages().unwrap_or(0) * rustix::param::page_size()).saturating_sub(self.data_at_start)
+    }
+
+    /// Whether a call that took `cpu` and left `used` bytes went beyond the limit.
+    pub(crate) fn is_exceeded(&self, used: usize, cpu: Duration) -> bool {
+        let peak = || memory_of(std::process::id(), "VmHWM:").unwrap_or(0);
+        used > self.limit
+            || self.statm.is_some()
+                && cpu >= PEAK_CHECK_FROM
+                && peak().saturating_sub(self.resident_at_start) > self.limit as u64
+    }
+}

@@ -1,0 +1,185 @@
+//! The operating-system side of a runner: its process, and pipes that fail when the process hangs.
+
+use std::io::{self, PipeReader, PipeWriter, Read, Write};
+use std::os::fd::AsFd;
+use std::process::{Child, ExitStatus};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use parking_lot::Mutex;
+use rustix::event::{PollFd, PollFlags, Timespec, poll};
+use rustix::io::Errno;
+
+use crate::usage;
+
+/// How often a process that keeps a pipe waiting is checked.
+const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
+/// A process hangs if it is idle at this many checks in a row, which takes 2 s. Checks are counted instead of reading a
+/// clock, so the time for which this whole node was frozen counts as one check.
+const IDLE_CHECKS_MAX: u32 = 8;
+
+/// A runner's process. Can be inspected while a call is under way.
+pub(crate) struct Process {
+    /// `None` for a runner in a thread.
+    id: Option<u32>,
+    child: Mutex<Option<Child>>,
+    is_lost: AtomicBool,
+}
+
+impl Process {
+    pub(crate) fn new(child: Option<Child>) -> Self {
+        let id = child.as_ref().map(Child::id);
+        id.into_iter().for_each(usage::add_process);
+        Self { id, child: Mutex::new(child), is_lost: AtomicBool::new(false) }
+    }
+
+    pub(crate) fn id(&self) -> Option<u32> {
+        self.id
+    }
+
+    /// Whether it has exited or was discarded.
+    pub(crate) fn is_gone(&self) -> bool {
+        if self.is_lost.load(Ordering::Relaxed) {
+            return true;
+        }
+        let has_exited =
+            self.child.lock().as_mut().is_some_and(|child| !matches!(child.try_wait(), Ok(None)));
+        if has_exited {
+            self.discard();
+        }
+        has_exited
+    }
+
+    /// Kills it after a failure, without waiting.
+    pub(crate) fn discard(&self) {
+        if let Some(child) = self.kill_as_lost() {
+            reap(child);
+        }
+    }
+
+    /// Like [`Self::discard`], for a process that has closed its pipes. Returns how it ended.
+    pub(crate) fn discard_and_wait(&self) -> Option<ExitStatus> {
+        self.kill_as_lost()?.wait().ok()
+    }
+
+    fn kill_as_lost(&self) -> Option<Child> {
+        if !self.is_lost.swap(true, Ordering::Relaxed) {
+            usage::count_restart();
+        }
+        self.kill()
+    }
+
+    fn kill(&self) -> Option<Child> {
+        let mut child = self.child.lock().take()?;
+        usage::remove_process(child.id());
+        // It may have exited already.
+        let _ = child.kill();
+        Some(child)
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        if let Some(child) = self.kill() {
+            reap(child);
+        }
+    }
+}
+
+/// Collects a killed process in the background: the kernel takes a while to free a large one.
+fn reap(mut child: Child) {
+    if matches!(child.try_wait(), Ok(None)) {
+        // Without a thread it stays a zombie until this process exits.
+        let _ = thread::Builder::new().name("rules-reaper".into()).spawn(move || child.wait());
+    }
+}
+
+/// One end of a pipe to a runner. Fails with [`io::ErrorKind::TimedOut`] if the process hangs without computing.
+pub(crate) struct Pipe<End> {
+    end: End,
+    process: Option<u32>,
+}
+
+impl<End: AsFd> Pipe<End> {
+    pub(crate) fn new(end: End, process: &Process) -> io::Result<Self> {
+        rustix::io::ioctl_fionbio(&end, true)?;
+        Ok(Self { end, process: process.id })
+    }
+
+    fn wait_until(&self, ready: PollFlags) -> io::Result<()> {
+        let (mut idle_checks, mut last_ticks) = (0, None);
+        while idle_checks < IDLE_CHECKS_MAX {
+            match poll(&mut [PollFd::new(&self.end, ready)], Some(&CHECK_INTERVAL)) {
+                Ok(0) => {}
+                Ok(_) => return Ok(()),
+                Err(Errno::INTR) => continue,
+                Err(error) => return Err(error.into()),
+            }
+            let ticks = self.process.and_then(ticks_if_idle);
+            idle_checks = if ticks.is_some() && ticks == last_ticks { idle_checks + 1 } else { 0 };
+            last_ticks = ticks;
+        }
+        Err(io::ErrorKind::TimedOut.into())
+    }
+}
+
+impl Read for Pipe<PipeReader> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            self.wait_until(PollFlags::IN)?;
+            match self.end.read(buffer) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                result => return result,
+            }
+        }
+    }
+}
+
+impl Write for Pipe<PipeWriter> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        loop {
+            match self.end.write(bytes) {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                result => return result,
+            }
+            self.wait_until(PollFlags::OUT)?;
+        }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// The CPU ticks of a process, or `None` if one of its threads is runnable. A process that is starved of CPU is runnable.
+fn ticks_if_idle(id: u32) -> Option<u64> {
+    let mut ticks = 0;
+    for task in std::fs::read_dir(format!("/proc/{id}/task")).ok()? {
+        ticks +=
+            task_ticks_if_idle(&std::fs::read_to_string(task.ok()?.path().join("stat")).ok()?)?;
+    }
+    Some(ticks)
+}
+
+fn task_ticks_if_idle(stat: &str) -> Option<u64> {
+    // The name before the last parenthesis may contain anything.
+    let mut fields = stat.rsplit_once(')')?.1.split_whitespace();
+    if fields.next()? == "R" {
+        return None;
+    }
+    fields.skip(10).take(2).map(|ticks| ticks.parse::<u64>().ok()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_runnable_task_is_never_idle() {
+        let stat = |state: &str| format!("7 (a) R b) {state} 1 7 7 0 -1 0 90 0 0 0 30 12 5 5 20 0");
+        assert_eq!(task_ticks_if_idle(&stat("R")), None);
+        for state in ["S", "T", "t", "D"] {
+            assert_eq!(task_ticks_if_idle(&stat(state)), Some(42));
+        }
+    }
+}

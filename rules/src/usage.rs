@@ -1,0 +1,64 @@
+//! Process-wide counters of the resources that rules use, for metrics.
+
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+static CALLS: AtomicU64 = AtomicU64::new(0);
+static CPU_MICROS: AtomicU64 = AtomicU64::new(0);
+static RESTARTS: AtomicU64 = AtomicU64::new(0);
+/// Ids of the running runner processes.
+static PROCESSES: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
+
+/// Resources used by all rules of this process.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// Calls answered so far, including replayed ones.
+    pub calls: u64,
+    /// CPU time of those calls.
+    pub cpu: Duration,
+    /// Runner processes that exist now.
+    pub processes: u64,
+    /// Their resident memory.
+    pub resident_bytes: u64,
+    /// Runners lost so far because they died, hung or ran out of memory.
+    pub restarts: u64,
+}
+
+/// Reads the counters. Never waits for a runner.
+pub fn usage() -> Usage {
+    let processes = PROCESSES.lock().clone();
+    Usage {
+        calls: CALLS.load(Ordering::Relaxed),
+        cpu: Duration::from_micros(CPU_MICROS.load(Ordering::Relaxed)),
+        processes: processes.len() as u64,
+        resident_bytes: processes.iter().filter_map(|id| memory_of(*id, "VmRSS:")).sum(),
+        restarts: RESTARTS.load(Ordering::Relaxed),
+    }
+}
+
+/// A memory field of `/proc/ID/status`, in bytes.
+pub(crate) fn memory_of(id: u32, field: &str) -> Option<u64> {
+    let status = std::fs::read_to_string(format!("/proc/{id}/status")).ok()?;
+    let value = status.lines().find_map(|line| line.strip_prefix(field))?;
+    value.trim().strip_suffix(" kB")?.parse::<u64>().ok().map(|kib| 1024 * kib)
+}
+
+pub(crate) fn count_call(cpu: Duration) {
+    CALLS.fetch_add(1, Ordering::Relaxed);
+    CPU_MICROS.fetch_add(cpu.as_micros().try_into().unwrap_or(0), Ordering::Relaxed);
+}
+
+pub(crate) fn count_restart() {
+    RESTARTS.fetch_add(1, Ordering::Relaxed);
+}
+
+pub(crate) fn add_process(id: u32) {
+    PROCESSES.lock().insert(id);
+}
+
+pub(crate) fn remove_process(id: u32) {
+    PROCESSES.lock().remove(&id);
+}
