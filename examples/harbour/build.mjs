@@ -26,6 +26,9 @@ const bundle = await context({
   // So that the tests can import the same file that the server runs.
   format: 'cjs',
   target: 'es2022',
+  // Packages then bring their builds for browsers, which import nothing of Node.
+  platform: 'browser',
+  define: { 'process.env.NODE_ENV': '"production"' },
   // The server finds the lines of the sources in it when something fails.
   sourcemap: true,
   logLevel: 'info',

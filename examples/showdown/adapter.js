@@ -1,7 +1,7 @@
 // Brings the simulator of Pokémon Showdown, as the npm package @pkmn/sim has it. The engine knows what may be chosen and
 // who may see what; this file only hands things over.
 import { TeamGenerators } from '@pkmn/randoms';
-import { Battle, TeamValidator, Teams } from '@pkmn/sim';
+import { Battle, TeamValidator, Teams, toID } from '@pkmn/sim';
 
 /** Without teams of the players' own. */
 const DRAWN = 'gen9randombattle';
@@ -36,6 +36,11 @@ Teams.setGeneratorFactory(TeamGenerators);
  * @property {() => string[]} toJSON The engine holds more than JSON can; its log of inputs is enough to play it again.
  *
  * @typedef {{ details: string, condition: string }} Shown
+ *
+ * @typedef {object} Saved
+ * @property {Record<string, any>} battle In the engine's own format.
+ * @property {any[]} requests The engine would make them again without what a player has found out by trying.
+ * @property {State['shown']} shown
  */
 
 /**
@@ -51,13 +56,27 @@ function read(packed) {
 }
 
 /**
- * Names as the protocol can hold them. The engine names the winner, so they must differ.
+ * Names as the protocol can hold them. The engine names the winner, so they must differ. In its saved states, brackets
+ * mark a reference.
  * @param {{ name: string }[]} players
  */
 function names(players) {
-  const [first, second] = players.map(({ name }) => name.replace(/[|\s]+/g, ' ').trim() || 'Player');
+  const [first, second] = players.map(({ name }) => name.replace(/[|\s[\]]+/g, ' ').trim() || 'Player');
   return [first, first === second ? `${second} (2)` : second];
 }
+
+/**
+ * @param {Battle} battle
+ * @param {State['sent']} sent
+ * @param {State['shown']} shown
+ * @returns {State}
+ */
+const stateOf = (battle, sent, [first, second]) => ({
+  battle,
+  sent,
+  shown: [Object.assign(Object.create(null), first), Object.assign(Object.create(null), second)],
+  toJSON: () => battle.inputLog,
+});
 
 /**
  * @param {State} state
@@ -154,6 +173,24 @@ function open({ battle, shown }) {
   };
 }
 
+/**
+ * What one line of the protocol changes in every view.
+ * @param {string} line
+ * @returns {import('../../rules/rules.d.ts').Change[]}
+ */
+function changesOf(line) {
+  const [, kind, first = '', second, third] = line.split('|');
+  const [, side, name] = /^p([12])a: (.+)/.exec(first) ?? [];
+  const shown = ['sides', Number(side) - 1, 'shown', name];
+  if (name && (kind === 'switch' || kind === 'drag' || kind === 'replace')) return [[shown, { details: second, condition: third }]];
+  if (name && (kind === '-damage' || kind === '-heal')) return [[[...shown, 'condition'], second]];
+  if (kind === 'turn') return [[['turn'], Number(first)]];
+  if (kind === '-weather' && second !== '[upkeep]') return [[['weather'], first === 'none' ? '' : toID(first)]];
+  if (kind === '-fieldstart' && first.endsWith('Terrain')) return [[['terrain'], toID(first.replace('move: ', ''))]];
+  if (kind === '-fieldend' && first.endsWith('Terrain')) return [[['terrain'], '']];
+  return [];
+}
+
 /** @type {import('../../rules/rules.d.ts').Rules<State, Choice, object, Messages, string | null>} */
 export default {
   start(players, tell) {
@@ -169,8 +206,7 @@ export default {
     const sent = [];
     // The seed is drawn from `Math.random`, and so is the same at each node.
     const battle = new Battle({ formatid: /** @type {any} */ (format), p1, p2, send: (...said) => sent.push(said) });
-    /** @type {State} */
-    const state = { battle, sent, shown: [Object.create(null), Object.create(null)], toJSON: () => battle.inputLog };
+    const state = stateOf(battle, sent, [{}, {}]);
     tellAll(state, tell);
     return state;
   },
@@ -223,6 +259,27 @@ export default {
     }
     const side = battle.sides[viewer];
     return { ...seen, request: side.activeRequest ?? { wait: true, side: side.getRequestData() } };
+  },
+
+  // What a client animates is read from the lines, so a message costs no view. The server sends the rest of what has
+  // changed with the last message of a choice.
+  changes: (_state, _viewer, message) => message.type === 'lines' && message.data.lines.flatMap(changesOf),
+
+  // Only between turns: in the middle of one the engine holds functions, which its format drops.
+  save({ battle, shown }) {
+    if (battle.requestState !== 'move' || battle.sides.some((side) => side.choice.actions.length > 0)) return null;
+    return { battle: battle.toJSON(), requests: battle.sides.map((side) => side.activeRequest), shown };
+  },
+
+  load(/** @type {Saved} */ saved) {
+    const battle = Battle.fromJSON(saved.battle);
+    /** @type {State['sent']} */
+    const sent = [];
+    battle.restart((...said) => sent.push(said));
+    battle.sides.forEach((side, seat) => {
+      side.activeRequest = saved.requests[seat];
+    });
+    return stateOf(battle, sent, saved.shown);
   },
 
   checkTeam: (team) => (team === null || team === undefined ? null : read(team).wrong),

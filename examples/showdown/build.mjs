@@ -11,13 +11,12 @@ buildSync({
   outfile: process.argv[2] ?? fileURLToPath(new URL('rules.js', import.meta.url)),
   nodePaths: process.env.NODE_PATH?.split(delimiter),
   bundle: true,
-  // One script that leaves its exports in a global `rules`; nothing of Node or a browser is there.
+  // One script that leaves its exports in a global `rules`.
   format: 'iife',
   globalName: 'rules',
-  platform: 'neutral',
-  mainFields: ['module', 'main'],
-  // Node's name for it.
-  define: { global: 'globalThis' },
+  // Packages then bring their builds for browsers, which import nothing of Node.
+  platform: 'browser',
+  define: { global: 'globalThis', 'process.env.NODE_ENV': '"production"' },
   minifySyntax: true,
   minifyWhitespace: true,
   charset: 'utf8',

@@ -1,7 +1,7 @@
 // Engines that were written without ServerV2 in mind play whole battles through their adapters.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { copyFile, mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, test } from 'node:test';
@@ -62,6 +62,27 @@ const known = (battle, messages, seat) =>
 test('the adapters are what rules.d.ts asks for', async () => {
   const tsc = join(here, '../node_modules/.bin/tsc');
   await promisify(execFile)(tsc, ['-p', here]).catch(({ stdout }) => assert.fail(stdout));
+});
+
+test('the examples bundle a package that has one build for Node and one for browsers', async () => {
+  const files = {
+    'package.json': JSON.stringify({ exports: { browser: './browser.js', default: './node.js' } }),
+    'node.js': "export { randomUUID as id } from 'node:crypto';",
+    'browser.js': "export const id = () => (process.env.NODE_ENV === 'production' ? crypto.randomUUID() : '');",
+  };
+  const rules = `import { id } from 'ids';
+    export default { start: () => ({ id: id() }), choices: () => [1], choose() {}, end: () => null };`;
+  for (const [example, entry] of [['showdown', 'adapter.js'], ['decisions', 'adapter.js'], ['harbour', 'src/rules.ts']]) {
+    const project = join(folder, `${example}-with-package`);
+    for (const directory of ['src', 'node_modules/ids']) await mkdir(join(project, directory), { recursive: true });
+    for (const [name, text] of Object.entries(files)) await writeFile(join(project, 'node_modules/ids', name), text);
+    await symlink(join(here, '../node_modules/esbuild'), join(project, 'node_modules/esbuild'));
+    await copyFile(join(here, '../../../examples', example, 'build.mjs'), join(project, 'build.mjs'));
+    await writeFile(join(project, entry), rules);
+    await promisify(execFile)(process.execPath, [join(project, 'build.mjs')]);
+    const { views } = await begin(new Runtime(await readFile(join(project, 'rules.js'), 'utf8')), [null, null], 1);
+    assert.equal(views[0].id.length, 36, example);
+  }
 });
 
 describe('the simulator of Pokémon Showdown', () => {
@@ -171,6 +192,24 @@ describe('the simulator of Pokémon Showdown', () => {
     assert.equal(battle.views[0].turn, 2);
     await battle.call('leave', { seat: 0 });
     assert.equal(battle.end.winner, 1);
+  });
+
+  test('a battle that is saved and loaded at every turn comes out the same', async () => {
+    const usual = await begin(runtime, [null, null], 12);
+    const restored = await begin(runtime, [null, null], 12);
+    const request = { battle: restored.id, seed: seedOf(0), now: 0 };
+    let loads = 0;
+    for (let made = 0; usual.end === null; made += 1) {
+      const { saved } = await runtime.call({ ...request, op: 'save' });
+      if (saved !== null) await runtime.call({ ...request, op: 'load', saved });
+      if (saved !== null) loads += 1;
+      const seat = usual.choices[0].length > 0 ? 0 : 1;
+      const choice = usual.choices[seat][made % usual.choices[seat].length];
+      assert.deepEqual(await restored.choose(seat, choice), await usual.choose(seat, choice));
+    }
+    assert.ok(loads > 5);
+    const paths = usual.messages.flatMap(({ changes }) => changes?.[0] ?? []).map(({ path }) => path.at(-1));
+    assert.ok(paths.includes('turn') && paths.includes('condition'));
   });
 
   test('a team that the format forbids is refused, with the reason', async () => {
