@@ -1,8 +1,12 @@
 //! What battles by a studio's rules cost here, beside the same battles in Node.
 //!
-//! `cargo bench -p serverv2-rules --bench rounds`, or `-- harbour` for one of the examples. It needs Node and the packages
-//! of `tests/js`. Processor time is counted. Other work on the machine makes it longer, so both take turns, and the best
+//! `cargo bench -p serverv2-rules --bench rounds`, or `-- harbour` for one of the examples. `-- recovery` runs only the rows on
+//! rebuilds and deltas, and `brief` with it rebuilds fewer battles. It needs Node and the packages of `tests/js`.
+//! Processor time is counted. Other work on the machine makes it longer, so both take turns, and the best
 //! one of each counts.
+
+#[path = "rounds/recovery.rs"]
+mod recovery;
 
 use std::error::Error;
 use std::io;
@@ -10,6 +14,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
 use serde_json::json;
 use serde_json::value::to_raw_value;
 use serverv2_rules::chance::seed_of;
@@ -60,7 +65,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         let mut turns = Vec::new();
         for _ in 0..TURNS {
             let InNode { file, played } = in_node(example, sets)?;
-            let ours = here(&std::fs::read_to_string(&file)?, sets)?;
+            let ours = here(&file, sets)?;
             assert_eq!(ours.course, played.course, "both play the same battles");
             turns.push([ours, played]);
         }
@@ -78,47 +83,58 @@ fn main() -> Result<(), Box<dyn Error>> {
         print("battles on one core with a round in 10 s", &|it| 10.0 * rounds(it));
         print("memory of a battle, KiB", &|it| it.memory as f64 / 1024.0 / f64::from(BATTLES));
     }
+    if asked.is_empty() || asked.iter().any(|it| it == "recovery") {
+        recovery::run(if asked.iter().any(|it| it == "brief") { 2 } else { 20 })?;
+    }
     Ok(())
 }
 
 fn in_node(example: &str, sets: u32) -> Result<InNode, Box<dyn Error>> {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/rounds.mjs");
-    let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR")).join(example);
+    let folder = format!("{}/{example}", env!("CARGO_TARGET_TMPDIR"));
+    run_node("rounds.mjs", &[example, &sets.to_string(), &folder])
+}
+
+/// Runs a script of this directory and parses what it prints.
+fn run_node<T: DeserializeOwned>(script: &str, arguments: &[&str]) -> Result<T, Box<dyn Error>> {
     let node = Command::new("node")
-        .args([script, example, &sets.to_string()])
-        .arg(folder)
+        .arg(format!("{}/benches/{script}", env!("CARGO_MANIFEST_DIR")))
+        .args(arguments)
         .env("TZ", "UTC")
         .stderr(Stdio::inherit())
         .output()?;
     Ok(serde_json::from_slice(&node.stdout)?)
 }
 
-fn here(source: &str, sets: u32) -> Result<Played, Box<dyn Error>> {
+fn load_pool(path: &str) -> Result<Arc<Pool>, Box<dyn Error>> {
     let (id, version, file) = ("bench".into(), "1".into(), "rules.js".into());
-    let bundle = Arc::new(Bundle { id, version, file, source: source.into(), ..Bundle::default() });
+    let source = std::fs::read_to_string(path)?.into();
+    let bundle = Arc::new(Bundle { id, version, file, source, ..Bundle::default() });
     let launch = Launch::Process(std::env::current_exe()?, vec![RUNNER.to_owned()]);
-    let load = || Pool::new(launch.clone(), bundle.clone(), Limits::default());
-    let began = processor_seconds()?;
-    drop(load()?);
-    let loaded = processor_seconds()?;
-    let pool = load()?;
+    Ok(Pool::new(launch, bundle, Limits::default())?)
+}
+
+fn here(path: &str, sets: u32) -> Result<Played, Box<dyn Error>> {
+    let pool = load_pool(path)?;
+    let began = processor_seconds(&pool)?;
     let mut course = Course::default();
     for set in 0..sets {
         play(&pool, set, &mut course)?;
     }
     let memory = pool.memory().ok_or("its memory is not known")?;
-    drop(pool);
-    let seconds = processor_seconds()? - loaded - (loaded - began);
-    Ok(Played { course, seconds, memory })
+    Ok(Played { course, seconds: processor_seconds(&pool)? - began, memory })
 }
 
-/// Of this process, and of the interpreters that have ended.
-fn processor_seconds() -> Result<f64, Box<dyn Error>> {
-    let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // Behind the name, which may contain anything.
-    let (_, fields) = stat.rsplit_once(')').ok_or("no name")?;
-    let ticks = fields.split_whitespace().skip(11).take(4).map(str::parse::<f64>);
-    Ok(ticks.sum::<Result<f64, _>>()? / 100.0)
+/// Of this process and the pool's interpreters.
+fn processor_seconds(pool: &Pool) -> Result<f64, Box<dyn Error>> {
+    let mut seconds = 0.0;
+    for id in pool.process_ids().into_iter().chain([std::process::id()]) {
+        let stat = std::fs::read_to_string(format!("/proc/{id}/stat"))?;
+        // Behind the name, which may contain anything.
+        let (_, fields) = stat.rsplit_once(')').ok_or("no name")?;
+        let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
+        seconds += ticks.sum::<Result<f64, _>>()? / 100.0;
+    }
+    Ok(seconds)
 }
 
 fn play(pool: &Arc<Pool>, set: u32, course: &mut Course) -> Result<(), Fault> {

@@ -1,0 +1,149 @@
+//! What rebuilding a Showdown battle and deltas on its messages cost, beside Node. `recovery.mjs` picks the battle.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serde::Deserialize;
+use serde_json::value::{RawValue, to_raw_value};
+use serverv2_rules::chance::seed_of;
+use serverv2_rules::{Desk, Fault, Moment, Order, Pool, Viewer};
+
+use super::{ask, load_pool, run_node};
+
+/// `recovery.mjs` has the same three.
+const TURNS: u32 = 40;
+const REPORTED_TURNS: u32 = 20;
+const RUNS: usize = 3;
+const PLAYERS: [Viewer; 2] = [Viewer::Seat(0), Viewer::Seat(1)];
+
+#[derive(Deserialize)]
+struct InNode {
+    /// The rules without deltas (`plain`), with a view for each message (`views`) and with `changes`.
+    files: BTreeMap<String, String>,
+    players: Box<RawValue>,
+    battle: Battle,
+    /// Milliseconds, by row.
+    times: BTreeMap<String, f64>,
+}
+
+#[derive(Deserialize)]
+struct Battle {
+    seed: String,
+    steps: Vec<Step>,
+}
+
+#[derive(Deserialize)]
+struct Step {
+    seat: usize,
+    choice: Box<RawValue>,
+    turn: u32,
+}
+
+/// Prints the rows. `rebuilt` battles are rebuilt beside a live one.
+pub(super) fn run(rebuilt: usize) -> Result<(), Box<dyn Error>> {
+    let folder = concat!(env!("CARGO_TARGET_TMPDIR"), "/recovery");
+    let node: InNode = run_node("recovery.mjs", &[folder, &rebuilt.to_string()])?;
+    let print = |what: &str, row: &str, ours: Duration| {
+        let (ours, node) = (ours.as_secs_f64() * 1_000.0, node.times[row]);
+        println!("{:56}{ours:8.1}{node:8.1}{:8.2}", format!("showdown: {what}, ms"), ours / node);
+    };
+    let pool = |name: &str| load_pool(&node.files[name]);
+    let (plain, views, changes) = (pool("plain")?, pool("views")?, pool("changes")?);
+    let played = |pool, viewers, turns| best(|| Ok(node.play(pool, viewers, turns)?.cpu()));
+
+    let wait = longest_wait(&node, &plain, rebuilt)?;
+    print(&format!("longest wait beside {rebuilt} rebuilds"), "wait", wait);
+    print("rebuild of 40 turns by replay", "replay", played(&plain, &[], TURNS)?);
+
+    let seed = seed_of(&node.seed(), 1);
+    let moment = Moment { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: true };
+    let mut desk = node.play(&plain, &[], TURNS)?;
+    let saved = desk.save(&moment)?.ok_or("the rules did not save")?;
+    let load = best(|| {
+        let mut desk = plain.desk();
+        desk.load(&saved, &moment).map(|_| desk.cpu())
+    });
+    print("rebuild of 40 turns from a checkpoint", "load", load?);
+    let save = best(|| {
+        let before = desk.cpu();
+        desk.save(&moment).map(|_| desk.cpu() - before)
+    });
+    print("taking that checkpoint", "save", save?);
+
+    print("turn without deltas", "turn_plain", played(&plain, &PLAYERS, TURNS)? / TURNS);
+    print(
+        "turn with a view for each message",
+        "turn_views",
+        played(&views, &PLAYERS, TURNS)? / TURNS,
+    );
+    print("turn with changes()", "turn_changes", played(&changes, &PLAYERS, TURNS)? / TURNS);
+    let report = |pool| played(pool, &[Viewer::Report], REPORTED_TURNS);
+    print("report of 20 turns by replay, views", "report_views", report(&views)?);
+    print("report of 20 turns by replay, changes()", "report_changes", report(&changes)?);
+    Ok(())
+}
+
+fn best(mut measure: impl FnMut() -> Result<Duration, Fault>) -> Result<Duration, Fault> {
+    (0..=RUNS).try_fold(Duration::MAX, |best, _| Ok(best.min(measure()?)))
+}
+
+impl InNode {
+    fn seed(&self) -> [u8; 16] {
+        u128::from_str_radix(&self.battle.seed, 16).expect("it is hexadecimal").to_be_bytes()
+    }
+
+    fn play(&self, pool: &Arc<Pool>, views: &[Viewer], turns: u32) -> Result<Desk, Fault> {
+        let (mut desk, seed) = (pool.desk(), self.seed());
+        let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("it is JSON");
+        ask(
+            &mut desk,
+            &seed,
+            1,
+            &Order::Start { players: &self.players, rule_set: &rule_set },
+            views,
+        )?;
+        for (input, step) in (2..).zip(self.battle.steps.iter().filter(|step| step.turn <= turns)) {
+            ask(
+                &mut desk,
+                &seed,
+                input,
+                &Order::Choose { seat: step.seat, choice: &step.choice },
+                views,
+            )?;
+        }
+        Ok(desk)
+    }
+}
+
+/// The longest wall-clock time of a live battle's call while another thread rebuilds battles in the same runner.
+fn longest_wait(
+    node: &InNode,
+    pool: &Arc<Pool>,
+    rebuilt: usize,
+) -> Result<Duration, Box<dyn Error>> {
+    let mut live = node.play(pool, &[], 0)?;
+    let mut lost =
+        (0..rebuilt).map(|_| node.play(pool, &[], TURNS)).collect::<Result<Vec<_>, _>>()?;
+    for id in pool.process_ids() {
+        kill_process(Pid::from_raw(id.try_into()?).ok_or("no process")?, Signal::KILL)?;
+    }
+    while !live.is_cold() {
+        thread::yield_now();
+    }
+    live.warm_up()?;
+    thread::scope(|scope| {
+        let rebuilding = scope.spawn(|| lost.iter_mut().try_for_each(Desk::warm_up));
+        let mut longest = Duration::ZERO;
+        while !rebuilding.is_finished() {
+            let began = Instant::now();
+            ask(&mut live, &node.seed(), 1, &Order::Look, &PLAYERS[..1])?;
+            longest = longest.max(began.elapsed());
+        }
+        rebuilding.join().map_err(|_| "the rebuild panicked")??;
+        Ok(longest)
+    })
+}
