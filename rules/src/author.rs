@@ -6,15 +6,20 @@
 
 mod beside;
 mod check;
+mod coverage;
 mod difference;
 mod file;
+mod matchups;
+mod output;
 mod play;
 mod random;
 mod replay;
+mod restored;
 mod screen;
 mod shrink;
 mod stepping;
 mod story;
+mod strict;
 mod template;
 mod wrong;
 

@@ -15,7 +15,7 @@ use crate::record::{Deed, Moment, Played, Player, RECORD_FORMAT, Record, Step};
 /// All who may look.
 const ALL: [Viewer; 4] = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Spectator, Viewer::Report];
 
-/// See the module's text.
+/// A battle with its record and the answers so far.
 pub struct Table {
     pool: Arc<Pool>,
     desk: Desk,
@@ -23,6 +23,8 @@ pub struct Table {
     record: Record,
     /// What the start came to, and each step after it.
     answers: Vec<Answer>,
+    /// Whether views and checks are taken with each step.
+    is_observed: bool,
 }
 
 /// Why a step was not taken.
@@ -68,7 +70,31 @@ impl Table {
             steps: Vec::new(),
             fault: None,
         };
-        Self::open(pool, record)
+        Self::open(pool, record, true)
+    }
+
+    /// Begins the battle of a record that has no steps, as a node plays it at which nobody looks.
+    pub(crate) fn unobserved(pool: Arc<Pool>, opening: &Record) -> Result<Self, Fault> {
+        Self::open(pool, opening.clone(), false)
+    }
+
+    /// Saves the battle and goes on with a loaded copy, whose answer has all views. False if the rules did not save.
+    pub(crate) fn restore(&mut self) -> Result<bool, Fault> {
+        let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
+        let seed = seed_of(&self.seed, last.draw);
+        let wanted = Wanted {
+            seed: &seed,
+            now: last.at,
+            views: &ALL,
+            state: false,
+            check: false,
+            lazy: false,
+        };
+        let Some(saved) = self.desk.save(&wanted)? else { return Ok(false) };
+        let mut desk = self.pool.desk();
+        self.answers = vec![desk.load(&saved, &wanted)?];
+        self.desk = desk;
+        Ok(true)
     }
 
     /// Plays a record again, as far as these rules allow.
@@ -79,7 +105,7 @@ impl Table {
             fault: None,
             ..record.clone()
         };
-        let mut table = Self::open(pool, begun)?;
+        let mut table = Self::open(pool, begun, true)?;
         for (place, step) in record.steps.iter().enumerate() {
             if let Err(why) = table.take(step.clone()) {
                 return Ok((table, Some(Stopped { step: place, why })));
@@ -88,7 +114,7 @@ impl Table {
         Ok((table, None))
     }
 
-    fn open(pool: Arc<Pool>, record: Record) -> Result<Self, Fault> {
+    fn open(pool: Arc<Pool>, record: Record, is_observed: bool) -> Result<Self, Fault> {
         let mut seed = [0; 16];
         for (place, byte) in seed.iter_mut().enumerate() {
             let digits = record.seed.get(2 * place..2 * place + 2);
@@ -100,7 +126,7 @@ impl Table {
         let rule_set = to_raw_value(&rule_set).map_err(unwritable)?;
         let start = record.start;
         let desk = pool.desk();
-        let mut table = Self { pool, desk, seed, record, answers: Vec::new() };
+        let mut table = Self { pool, desk, seed, record, answers: Vec::new(), is_observed };
         let answer = table.ask(&Order::Start { players: &players, rule_set: &rule_set }, start)?;
         table.answers.push(answer);
         Ok(table)
@@ -110,7 +136,8 @@ impl Table {
         let seed = seed_of(&self.seed, draw);
         let wanted =
             Wanted { seed: &seed, now: at, views: &ALL, state: true, check: true, lazy: false };
-        self.desk.ask(order, &wanted)
+        let unobserved = Wanted { views: &[], state: false, check: false, lazy: true, ..wanted };
+        self.desk.ask(order, if self.is_observed { &wanted } else { &unobserved })
     }
 
     /// One more step of a record. After a fault the table stands where it stood, but can only be taken back.

@@ -7,6 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::difference::changes;
 use super::file::Heard;
+use super::matchups::Matchups;
 use super::play::{Dice, Failed, Whims, opening};
 use super::screen::short_value;
 use super::wrong::Wrong;
@@ -75,33 +76,39 @@ fn fault_differs([alone, beside]: [Option<String>; 2]) -> Option<Wrong> {
 fn differs(alone: &Answer, beside: &Answer) -> Option<Wrong> {
     let parsed = |text: &str| serde_json::from_str::<Json>(text).unwrap_or_default();
     let state = |answer: &Answer| answer.state.as_ref().map_or("", |state| state.get()).to_owned();
-    let rest = |answer: &Answer| {
-        let choices = answer
-            .choices
-            .each_ref()
-            .map(|offers| offers.iter().map(|offer| parsed(offer.get())).collect::<Vec<Json>>());
-        json!({
-            "choices": choices,
-            "end": answer.end,
-            "messages": Heard::all(answer),
-            "views": answer.views,
-        })
-    };
     let states = [state(alone), state(beside)];
     let (before, after) = if states[0] == states[1] {
-        (rest(alone), rest(beside))
+        (visible(alone), visible(beside))
     } else {
         let [alone, beside] = states.map(|state| parsed(&state));
         (json!({ "state": alone }), json!({ "state": beside }))
     };
-    let change = changes(&before, &after).into_iter().next()?;
+    let (place, alone, beside) = first_difference(&before, &after)?;
+    Some(Wrong::Unsteady { place, alone, beside })
+}
+
+/// The parts of an answer that reach clients.
+pub(super) fn visible(answer: &Answer) -> Json {
+    let choices = answer.choices.each_ref().map(|offers| {
+        offers
+            .iter()
+            .map(|offer| serde_json::from_str(offer.get()).unwrap_or_default())
+            .collect::<Vec<Json>>()
+    });
+    json!({
+        "choices": choices,
+        "end": answer.end,
+        "messages": Heard::all(answer),
+        "views": answer.views,
+    })
+}
+
+/// The path at which two values first differ, and what each has there.
+pub(super) fn first_difference(one: &Json, other: &Json) -> Option<(String, String, String)> {
+    let change = changes(one, other).into_iter().next()?;
     let shown =
         |value: Option<Json>| value.map_or_else(|| "nothing".into(), |it| short_value(&it, WIDTH));
-    Some(Wrong::Unsteady {
-        place: change.path,
-        alone: shown(change.before),
-        beside: shown(change.after),
-    })
+    Some((change.path, shown(change.before), shown(change.after)))
 }
 
 /// Other battles of the same interpreter. Whatever is wrong with them does not matter here.
@@ -137,7 +144,7 @@ impl Others {
         }
         self.begun += 1;
         let mut dice = Dice::new(self.seed, self.begun);
-        let opening = opening(&self.pool, &mut dice, self.begun);
+        let opening = opening(&self.pool, &Matchups::unchecked(&self.pool), &mut dice, self.begun);
         self.whims = Whims::new(dice);
         self.table = Table::replay(self.pool.clone(), &opening).ok().map(|(table, _)| table);
     }

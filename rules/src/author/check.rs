@@ -7,10 +7,11 @@ use std::sync::Arc;
 use serde_json::json;
 use unicode_width::UnicodeWidthStr as _;
 
-use super::beside::unsteady;
 use super::difference::changes;
 use super::file::{Heard, Recorded};
+use super::output::IgnoreClosedPipe;
 use super::play::{Halt, Watched};
+use super::replay::beside_others;
 use super::screen::{Paint, WIDTH, cut, padded, plain, several, short_value, wrapped};
 use super::story::{action, ended};
 use super::wrong::Wrong;
@@ -132,6 +133,7 @@ pub fn check(
     options: &Check,
     out: &mut dyn Write,
 ) -> io::Result<Checked> {
+    let out = &mut IgnoreClosedPipe(out);
     let paint = Paint { colours: options.colours };
     let files = files(&options.against)?;
     let bundle = pool.bundle();
@@ -239,9 +241,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &Recorded) -> Verdict {
         different = different.or_else(|| differs(place + 1, &battle));
     }
     if record.fault.is_some() {
-        let fresh = pool.afresh().and_then(|alone| Ok((alone, pool.afresh()?)));
-        let unsteady = fresh.ok().and_then(|(alone, shared)| unsteady(&alone, &shared, record));
-        return unsteady
+        return beside_others(pool, record)
             .map_or(Verdict::Mended, |failed| fails(failed.record.steps.len(), failed.wrong));
     }
     let Some(outcome) = outcome else { return Verdict::Plays };

@@ -1,11 +1,14 @@
 //! Battles that play themselves: by a record or by chance, up to the first thing that is wrong.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde_json::Value as Json;
 
 use super::STEPS_MAX;
+use super::matchups::Matchups;
+use super::strict::mistake;
 use super::wrong::{Wrong, judged};
 use crate::call::{About, Offers};
 use crate::pool::Pool;
@@ -18,6 +21,13 @@ const FOUR_YEARS: u64 = 4 * 365 * 86_400_000;
 
 /// Steps after which a player takes whatever there is: by his taste alone some games would never end.
 const PATIENCE: usize = 100;
+
+/// A player leaves at one step in this many, and as rarely takes a choice that gives up.
+const GIVE_UP_ODDS: u64 = 2_000;
+/// Words by which a choice that gives up is recognised, without case and separators.
+const GIVING_UP: [&str; 8] =
+    ["surrender", "forfeit", "resign", "concede", "giveup", "quit", "flee", "abandon"];
+const LEAVE_REASONS: [&str; 3] = ["surrender", "total_time_timeout", "disconnect"];
 
 /// Chance that comes out the same for the same seed, on every machine.
 pub(super) struct Dice(u64);
@@ -43,21 +53,16 @@ impl Dice {
 }
 
 /// What a battle of chance begins with: each of the ready-made teams plays against each.
-pub(super) fn opening(pool: &Pool, dice: &mut Dice, number: u64) -> Record {
-    let teams = &pool.about().teams;
-    let count = teams.len().max(1) as u64;
-    let (first, second) = (number % count, (number + number / count) % count);
-    let team = |at: u64| {
-        usize::try_from(at).ok().and_then(|at| teams.get(at)).cloned().unwrap_or_default()
-    };
+pub(super) fn opening(pool: &Pool, matchups: &Matchups, dice: &mut Dice, number: u64) -> Record {
+    let (rule_set, [first, second]) = matchups.of(number);
     let player =
         |id: &str, name: &str, team: Json| Player { id: id.into(), name: name.into(), team };
     Record {
         format: RECORD_FORMAT,
         rules: Played::from(&**pool.bundle()),
         seed: format!("{:016x}{:016x}", dice.roll(), dice.roll()),
-        players: [player("ann", "Ann", team(first)), player("bob", "Bob", team(second))],
-        rule_set: pool.rule_sets().first().cloned(),
+        players: [player("ann", "Ann", first.clone()), player("bob", "Bob", second.clone())],
+        rule_set: Some(rule_set.clone()),
         start: Moment { draw: 1, at: BEGIN + dice.below(FOUR_YEARS) },
         steps: Vec::new(),
         fault: None,
@@ -74,16 +79,22 @@ fn deed(
     taste: Option<u64>,
     dice: &mut Dice,
 ) -> Option<(usize, Deed)> {
+    let mut offers: [Vec<Json>; 2] = offers.each_ref().map(|offers| {
+        offers.iter().filter_map(|offer| serde_json::from_str(offer.get()).ok()).collect()
+    });
+    let can_go_on = offers.iter().flatten().any(|offer| !gives_up(offer));
+    let can_give_up = offers.iter().flatten().any(gives_up);
+    let is_giving_up = !can_go_on || can_give_up && dice.below(GIVE_UP_ODDS) == 0;
+    offers.iter_mut().for_each(|offers| offers.retain(|offer| gives_up(offer) == is_giving_up));
     let asked: Vec<usize> = (0..2).filter(|seat| !offers[*seat].is_empty()).collect();
     let seat = *asked.get(usize::try_from(dice.below(asked.len() as u64)).ok()?)?;
     if dice.below(60) == 0 {
         return Some((seat, Deed::Timeout(true)));
     }
-    if about.leave && dice.below(1_500) == 0 {
+    if about.leave && dice.below(GIVE_UP_ODDS) == 0 {
         return Some((seat, Deed::Leave(true)));
     }
-    let offers: Vec<Json> =
-        offers[seat].iter().filter_map(|offer| serde_json::from_str(offer.get()).ok()).collect();
+    let offers = std::mem::take(&mut offers[seat]);
     let weight = |offer| taste.map_or(1, |taste| weight(offer, taste));
     let mut weights: Vec<u64> = offers.iter().map(weight).collect();
     if weights.iter().all(|weight| *weight == 0) {
@@ -96,6 +107,20 @@ fn deed(
         is_it
     });
     Some((seat, Deed::Choose(offers.into_iter().nth(place?)?)))
+}
+
+/// Whether a choice looks like giving up: `'resign'`, `{type: 'surrender'}` or `{forfeit: true}`.
+pub(super) fn gives_up(choice: &Json) -> bool {
+    let is_word =
+        |text: &str| GIVING_UP.contains(&&*text.replace(['-', '_', ' '], "").to_lowercase());
+    match choice {
+        Json::String(text) => is_word(text),
+        Json::Object(members) => members.iter().any(|(key, value)| match value {
+            Json::Bool(is_set) => *is_set && is_word(key),
+            value => value.as_str().is_some_and(is_word),
+        }),
+        _ => false,
+    }
 }
 
 /// How much a choice of this kind is liked, half of the kinds not at all. Its `type` says what kind it is; without one, the
@@ -141,7 +166,10 @@ impl Whims {
             _ => 500 + self.dice.below(5_000),
         };
         let moment = Moment { draw: last.draw.wrapping_add(1), at: last.at.saturating_add(waited) };
-        Some(Step { moment, seat, deed, reason: None })
+        let reason = matches!(deed, Deed::Leave(_)).then(|| {
+            LEAVE_REASONS[usize::try_from(self.dice.below(3)).unwrap_or_default()].to_owned()
+        });
+        Some(Step { moment, seat, deed, reason })
     }
 }
 
@@ -156,6 +184,8 @@ pub(super) struct Failed {
 pub(super) struct Watched {
     table: Table,
     has_left: bool,
+    /// Whether the checks of `strict` apply too.
+    is_strict: bool,
     /// Of the last call.
     pub(super) took: Duration,
 }
@@ -188,7 +218,23 @@ impl Watched {
             Table::replay(pool.clone(), &opening).map_err(|fault| failed(Wrong::Fault(fault)))?;
         match judged(table.last(), &record.players, false) {
             Some(wrong) => Err(failed(wrong)),
-            None => Ok(Self { table, has_left: false, took: begun.elapsed() }),
+            None => Ok(Self { table, has_left: false, is_strict: false, took: begun.elapsed() }),
+        }
+    }
+
+    /// The same, for a battle that also fails on mistakes with which a cluster would play on.
+    pub(super) fn begin_strictly(pool: &Arc<Pool>, record: &Record) -> Result<Self, Box<Failed>> {
+        let failed = |wrong| {
+            let record = Record { steps: Vec::new(), fault: None, ..record.clone() };
+            Box::new(Failed { record, wrong })
+        };
+        if !pool.about().warnings.is_empty() {
+            return Err(failed(Wrong::Misuse(pool.about().warnings.join("\n"))));
+        }
+        let battle = Self::begin(pool, record)?;
+        match mistake(battle.table.last(), BTreeMap::new(), &record.players) {
+            Some(wrong) => Err(failed(wrong)),
+            None => Ok(Self { is_strict: true, ..battle }),
         }
     }
 
@@ -197,6 +243,7 @@ impl Watched {
             return Err(Halt::NotOffered);
         }
         let leaves = matches!(step.deed, Deed::Leave(_));
+        let before = self.is_strict.then(|| self.table.last().views.clone());
         let begun = Instant::now();
         let taken = self.table.take(step.clone());
         self.took = begun.elapsed();
@@ -213,7 +260,14 @@ impl Watched {
         }
         self.table.forget();
         self.has_left = leaves;
-        if let Some(wrong) = judged(self.table.last(), &self.table.record().players, leaves) {
+        let (answer, players) = (self.table.last(), &self.table.record().players);
+        let mistake = before.and_then(|before| mistake(answer, before, players));
+        // A misuse is often the cause of whatever else is wrong.
+        let wrong = match mistake {
+            Some(Wrong::Misuse(_)) => mistake,
+            _ => judged(answer, players, leaves).or(mistake),
+        };
+        if let Some(wrong) = wrong {
             return failed(self.table.record().clone(), wrong);
         }
         if !self.is_over() && self.table.record().steps.len() >= STEPS_MAX {
@@ -238,7 +292,7 @@ impl Watched {
 
 /// What is wrong with this battle, if anything is. Steps that are not offered are left out.
 pub(super) fn failure(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
-    let mut battle = match Watched::begin(pool, record) {
+    let mut battle = match Watched::begin_strictly(pool, record) {
         Ok(battle) => battle,
         Err(failed) => return Some(*failed),
     };

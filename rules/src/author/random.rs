@@ -8,8 +8,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::beside::unsteady;
+use super::coverage::Coverage;
 use super::file::{Outcome, Recorded};
+use super::matchups::Matchups;
+use super::output::IgnoreClosedPipe;
 use super::play::{Dice, Failed, Halt, Watched, Whims, failure, opening};
+use super::restored::diverging;
 use super::screen::{Paint, WIDTH, count, cut, several, shell};
 use super::shrink::{shortest, without_steps};
 use super::story::Story;
@@ -26,6 +30,8 @@ const REASONS_MAX: usize = 100;
 const REASONS_TOLD: usize = 6;
 /// Steps of a battle that are played again to see whether they come out the same.
 const COMPARED: usize = 60;
+/// One battle in this many is played again without views and from checkpoints.
+const RESTORED_EVERY: u64 = 7;
 /// Steps that are told before the one that fails.
 const LAST: usize = 3;
 
@@ -71,6 +77,7 @@ struct Tally {
     wins: [u64; 3],
     reasons: BTreeMap<String, u64>,
     hides: bool,
+    coverage: Coverage,
 }
 
 impl Tally {
@@ -84,6 +91,7 @@ impl Tally {
 
     fn end(&mut self, battle: &Watched) {
         self.battles += 1;
+        self.coverage.add(&battle.table().record().steps);
         let (winner, reason) = match (battle.left(), battle.table().end()) {
             (Some(left), _) => (Some(1 - left), "left"),
             (None, Some(End { winner, reason })) => (*winner, &**reason),
@@ -98,6 +106,7 @@ impl Tally {
 
 /// Plays random battles. The first one that fails is shortened, written to a file and told.
 pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result<Tested> {
+    let out = &mut IgnoreClosedPipe(out);
     let paint = Paint { colours: options.colours };
     // One that can be typed again.
     let seed = options.seed.unwrap_or_else(|| RandomState::new().hash_one(0) % 1_000_000);
@@ -111,6 +120,19 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
     writeln!(out, "{name} plays {how_many} {}\n", paint.dim(&format!("(seed {seed})")))?;
     out.flush()?;
 
+    let matchups = match Matchups::checked(pool, seed) {
+        Ok(matchups) => matchups,
+        Err(wrong) => {
+            Story { out, paint }.wrong(&wrong, "", bundle)?;
+            return Ok(Tested {
+                battles: 0,
+                steps: 0,
+                wrong: Some(wrong),
+                record: None,
+                file: None,
+            });
+        }
+    };
     let (mut tally, begun) = (Tally::default(), Instant::now());
     let time = Duration::from_secs(options.seconds);
     let is_enough = |battles: u64| match wanted {
@@ -119,7 +141,7 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
     };
     let mut number = 0;
     while !is_enough(number) {
-        let Some(failed) = battle(pool, seed, number, &mut tally, &is_enough) else {
+        let Some(failed) = battle(pool, &matchups, seed, number, &mut tally, &is_enough) else {
             number += 1;
             continue;
         };
@@ -132,7 +154,7 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
         let found = shortened(pool, failed, seed);
         return told(pool, options, seed, number, found, &tally, &mut Story { out, paint });
     }
-    summary(pool, &tally, paint, out)?;
+    summary(pool, &tally, &matchups, paint, out)?;
     let Tally { battles, steps, .. } = tally;
     Ok(Tested { battles, steps, wrong: None, record: None, file: None })
 }
@@ -140,15 +162,16 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
 /// Plays one battle; `None`: nothing is wrong with it.
 fn battle(
     pool: &Arc<Pool>,
+    matchups: &Matchups,
     seed: u64,
     number: u64,
     tally: &mut Tally,
     is_enough: &dyn Fn(u64) -> bool,
 ) -> Option<Failed> {
     let mut dice = Dice::new(seed, number);
-    let opening = opening(pool, &mut dice, number);
+    let opening = opening(pool, matchups, &mut dice, number);
     let mut whims = Whims::new(dice);
-    let mut battle = match Watched::begin(pool, &opening) {
+    let mut battle = match Watched::begin_strictly(pool, &opening) {
         Ok(battle) => battle,
         Err(failed) => return Some(*failed),
     };
@@ -171,12 +194,15 @@ fn battle(
     // The first one, and then fewer and fewer: with large rules it takes seconds.
     let is_fourfold =
         number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);
-    if number > 0 && !is_fourfold {
-        return None;
+    let record = battle.table().record();
+    if number == 0 || is_fourfold {
+        let mut record = record.clone();
+        record.steps.truncate(COMPARED);
+        if let Some(failed) = unsteady(&pool.afresh().ok()?, pool, &record) {
+            return Some(failed);
+        }
     }
-    let mut record = battle.table().record().clone();
-    record.steps.truncate(COMPARED);
-    unsteady(&pool.afresh().ok()?, pool, &record)
+    number.is_multiple_of(RESTORED_EVERY).then(|| diverging(pool, record)).flatten()
 }
 
 /// A battle that fails.
@@ -189,7 +215,10 @@ struct Found {
 /// A short battle that fails in the same way.
 fn shortened(pool: &Arc<Pool>, failed: Failed, seed: u64) -> Found {
     let afresh = |record: &Record| failure(&pool.afresh().ok()?, record);
-    let beside = |record: &Record| unsteady(&pool.afresh().ok()?, &pool.afresh().ok()?, record);
+    let beside = |record: &Record| {
+        let fresh = pool.afresh().ok()?;
+        unsteady(&fresh, &pool.afresh().ok()?, record).or_else(|| diverging(&fresh, record))
+    };
     let way = failed.wrong.way();
     if let Some(alone) = afresh(&failed.record).filter(|alone| alone.wrong.way() == way) {
         let sure = |failed| Found { failed, is_alone: true };
@@ -299,8 +328,14 @@ fn last_steps(
 }
 
 /// What there is to know when nothing is wrong.
-fn summary(pool: &Arc<Pool>, tally: &Tally, paint: Paint, out: &mut dyn Write) -> io::Result<()> {
-    let Tally { battles, steps, calls, took, longest, wins, reasons, hides } = tally;
+fn summary(
+    pool: &Arc<Pool>,
+    tally: &Tally,
+    matchups: &Matchups,
+    paint: Paint,
+    out: &mut dyn Write,
+) -> io::Result<()> {
+    let Tally { battles, steps, calls, took, longest, wins, reasons, hides, coverage } = tally;
     let all = format!(
         "Nothing is wrong in {} with {}",
         several(*battles, "battle"),
@@ -343,6 +378,13 @@ fn summary(pool: &Arc<Pool>, tally: &Tally, paint: Paint, out: &mut dyn Write) -
     line(out, "ends", &format!("{}{others}", ends.join(", ")))?;
     if let Some(bytes) = pool.memory() {
         line(out, "memory", &format!("{} MB at most", bytes / 1_000_000))?;
+    }
+    let gaps = coverage.gaps(pool.about(), matchups);
+    if !gaps.is_empty() {
+        writeln!(out, "\n  {}", paint.odd("This test left gaps in its coverage:"))?;
+    }
+    for gap in gaps {
+        writeln!(out, "    {}", cut(&gap, WIDTH - 4))?;
     }
     if !hides {
         writeln!(

@@ -6,7 +6,9 @@ use std::sync::Arc;
 use super::beside::unsteady;
 use super::check::{Verdict, judge};
 use super::file::Recorded;
-use super::play::{Failed, Halt, Watched};
+use super::output::IgnoreClosedPipe;
+use super::play::{Failed, Halt, Watched, failure};
+use super::restored::diverging;
 use super::screen::{Paint, WIDTH, cut, several};
 use super::stepping;
 use super::story::Story;
@@ -40,6 +42,7 @@ pub fn replay(
     input: &mut dyn BufRead,
     out: &mut dyn Write,
 ) -> io::Result<Replayed> {
+    let out = &mut IgnoreClosedPipe(out);
     let mut story = Story { out, paint: Paint { colours: options.colours } };
     heading(pool, recorded, &mut story)?;
     if options.interactive {
@@ -130,10 +133,15 @@ fn all(pool: &Arc<Pool>, record: &Record, story: &mut Story<'_>) -> io::Result<R
     Ok(Replayed { wrong: None, whole: true })
 }
 
-/// What is wrong with a battle that is known to fail, if it does so only when others are played beside it.
+/// What is wrong with a battle that is known to fail, if only the further checks of `rules test` show it.
 pub(super) fn beside_others(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
-    record.fault.as_ref()?;
-    unsteady(&pool.afresh().ok()?, &pool.afresh().ok()?, record)
+    let fault = record.fault.as_ref()?;
+    let fresh = pool.afresh().ok()?;
+    // A battle that failed in a cluster is not blamed for a mistake with which the cluster played on.
+    let is_recorded = |failed: &Failed| fault.starts_with(&failed.wrong.title());
+    unsteady(&fresh, &pool.afresh().ok()?, record)
+        .or_else(|| failure(&fresh, record).filter(is_recorded))
+        .or_else(|| diverging(&fresh, record).filter(is_recorded))
 }
 
 fn wrong(pool: &Arc<Pool>, failed: Failed, story: &mut Story<'_>) -> io::Result<Replayed> {

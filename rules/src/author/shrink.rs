@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::matchups::Matchups;
 use super::play::{Dice, Failed, Halt, Watched, Whims, failure, opening};
 use super::wrong::Wrong;
 use crate::pool::Pool;
@@ -78,15 +79,16 @@ fn leave_out(failed: Failed, until: Instant, fails: impl Fn(&Record) -> Option<F
 /// Looks for another battle that fails in the same way after fewer steps.
 fn by_chance(pool: &Arc<Pool>, failed: Failed, until: Instant, seed: u64) -> Failed {
     let (way, mut best) = (failed.wrong.way(), failed);
+    let matchups = Matchups::like(pool, &best.record);
     for number in 0..BATTLES {
         let longest = best.record.steps.len().saturating_sub(1);
         if longest == 0 || Instant::now() > until {
             break;
         }
         let mut dice = Dice::new(!seed, number);
-        let opening = opening(pool, &mut dice, number);
+        let opening = opening(pool, &matchups, &mut dice, number);
         let mut whims = Whims::new(dice);
-        let found = match Watched::begin(pool, &opening) {
+        let found = match Watched::begin_strictly(pool, &opening) {
             Err(failed) => Some(failed),
             Ok(mut battle) => (0..longest).find_map(|_| {
                 let step = whims.step(battle.table())?;

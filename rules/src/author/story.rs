@@ -9,6 +9,7 @@ use unicode_width::UnicodeWidthStr as _;
 
 use super::beside::kept_outside;
 use super::difference::changes;
+use super::output::IgnoreClosedPipe;
 use super::screen::{Paint, WIDTH, cut, member, padded, short, short_value, wrapped};
 use super::wrong::Wrong;
 use crate::bundle::Bundle;
@@ -51,6 +52,10 @@ impl Story<'_> {
                 "  {} is {name}{with}",
                 self.paint.seat(seat, &format!("player {seat}"))
             )?;
+        }
+        let id = record.rule_set.as_ref().and_then(|rule_set| rule_set["id"].as_str());
+        if let Some(id) = id {
+            writeln!(self.out, "  the rule set is {}", cut(id, WIDTH - 20))?;
         }
         writeln!(self.out)
     }
@@ -257,6 +262,7 @@ pub fn unloadable(
     colours: bool,
     out: &mut dyn Write,
 ) -> io::Result<()> {
+    let out = &mut IgnoreClosedPipe(out);
     let paint = Paint { colours };
     let title = paint.bold(&format!("{} {} can't be loaded", bundle.id, bundle.version));
     writeln!(out, "{} {title}\n", paint.bad("✗"))?;

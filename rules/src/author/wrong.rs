@@ -5,7 +5,7 @@ use serde_json::Value as Json;
 use super::screen::{count, member, short, short_value};
 use super::{CHOICE_BYTES_MAX, STEPS_MAX};
 use crate::bundle::Bundle;
-use crate::call::{Answer, Fault, Hang};
+use crate::call::{Answer, Fault, Hang, Viewer};
 use crate::record::Player;
 
 /// Something that must not be in a battle.
@@ -23,6 +23,26 @@ pub enum Wrong {
         what: Json,
         /// Where he sees it.
         place: String,
+    },
+    /// Spectators see what `hidden` names for a player.
+    ShownToSpectators {
+        /// What they should not see.
+        what: Json,
+        /// Where they see it.
+        place: String,
+    },
+    /// An export or a return value is not what `rules.d.ts` asks for. One line for each mistake.
+    Misuse(String),
+    /// The battle comes out differently where no views are taken, or after `save` and `load`.
+    Diverged {
+        /// What differs first.
+        place: String,
+        /// What it is in the battle as it is usually played.
+        usual: String,
+        /// What it is in the other one.
+        twin: String,
+        /// Whether the other one had been saved and loaded.
+        is_restored: bool,
     },
     /// Nobody may choose, and the battle has not ended.
     Stuck,
@@ -57,6 +77,14 @@ impl Wrong {
             Self::Fault(Fault::Gone(_)) => "The rules' interpreter breaks down".into(),
             Self::Invariant(_) => "The state is wrong".into(),
             Self::Shown { seat, .. } => format!("Player {seat} sees what is hidden from him"),
+            Self::ShownToSpectators { .. } => "Spectators see what is hidden from a player".into(),
+            Self::Misuse(_) => "The rules do not follow rules.d.ts".into(),
+            Self::Diverged { is_restored: true, .. } => {
+                "The battle comes out differently after save() and load()".into()
+            }
+            Self::Diverged { .. } => {
+                "The battle comes out differently when nobody looks at it".into()
+            }
             Self::Stuck => "Nobody may choose, and the battle has not ended".into(),
             Self::Endless => {
                 format!("The battle has not ended after {} steps", count(STEPS_MAX as u64))
@@ -75,7 +103,26 @@ impl Wrong {
         match self {
             Self::Fault(fault) => vec![fault.to_string()],
             Self::Invariant(said) => vec![format!("invariant() says: {said}")],
-            Self::Shown { what, place, .. } => {
+            Self::Misuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
+            Self::Diverged { place, usual, twin, is_restored } => {
+                let (label, advice) = match is_restored {
+                    true => (
+                        "restored",
+                        "save() must keep all of the state, and like view() and changes() must not change it.",
+                    ),
+                    false => (
+                        "unwatched",
+                        "view(), changes(), invariant() and hidden() must not change the state.",
+                    ),
+                };
+                vec![
+                    format!("{place} differs:"),
+                    format!("  as played  {usual}"),
+                    format!("  {label:<9}  {twin}"),
+                    advice.into(),
+                ]
+            }
+            Self::Shown { what, place, .. } | Self::ShownToSpectators { what, place } => {
                 vec![format!("{} is in {place}", short_value(what, 60))]
             }
             Self::Stuck => {
@@ -122,7 +169,8 @@ impl Wrong {
                 if places.is_empty() { unnumbered(message) } else { places.join("\n") }
             }
             Self::Invariant(said) => unnumbered(said.split(':').next().unwrap_or_default()),
-            Self::Shown { place, .. } => unnumbered(place),
+            Self::Shown { place, .. } | Self::ShownToSpectators { place, .. } => unnumbered(place),
+            Self::Misuse(mistakes) => unnumbered(mistakes.lines().next().unwrap_or_default()),
             _ => self.title(),
         }
     }
@@ -150,7 +198,13 @@ pub(super) fn judged(answer: &Answer, players: &[Player; 2], has_left: bool) -> 
 
 /// Whether this player finds anything that he must not.
 fn shown(answer: &Answer, seat: usize, team: &Json) -> Option<Wrong> {
-    let hidden = &answer.broken.as_ref()?.hidden[seat];
+    let (what, place) = secret_shown(answer, Viewer::Seat(seat), &secrets(answer, seat, team))?;
+    Some(Wrong::Shown { seat, what, place })
+}
+
+/// What `hidden` names for a seat, as far as it can be searched for.
+pub(super) fn secrets<'a>(answer: &'a Answer, seat: usize, team: &Json) -> Vec<&'a Json> {
+    let hidden = answer.broken.iter().flat_map(|broken| &broken.hidden[seat]);
     // What is everywhere names nothing.
     let names_something = |it: &&Json| match it {
         Json::Null | Json::Bool(_) => false,
@@ -159,30 +213,48 @@ fn shown(answer: &Answer, seat: usize, team: &Json) -> Option<Wrong> {
         Json::Object(members) => !members.is_empty(),
         Json::Number(_) => true,
     };
-    let hidden = hidden.iter().filter(names_something);
+    let hidden = hidden.filter(names_something);
     // What he brought himself he may see, even if the other one has the same.
-    let hidden: Vec<&Json> = hidden.filter(|it| find(team, &[*it]).is_none()).collect();
+    hidden.filter(|it| find(team, &[*it]).is_none()).collect()
+}
+
+/// The first of the `hidden` things that reaches a viewer, and where it is.
+pub(super) fn secret_shown(
+    answer: &Answer,
+    viewer: Viewer,
+    hidden: &[&Json],
+) -> Option<(Json, String)> {
     if hidden.is_empty() {
         return None;
     }
     let found = |value: &Json, in_what: &str| {
-        let (path, what) = find(value, &hidden)?;
+        let (path, what) = find(value, hidden)?;
         let place =
             if path.is_empty() { in_what.to_owned() } else { format!("{in_what} at {path}") };
-        Some(Wrong::Shown { seat, what: what.clone(), place })
+        Some((what.clone(), place))
     };
-    let name = if seat == 0 { "0" } else { "1" };
-    if let Some(wrong) = answer.views.get(name).and_then(|view| found(view, "his view")) {
-        return Some(wrong);
+    let name = viewer.name();
+    let whose = if viewer == Viewer::Spectator { "their view" } else { "his view" };
+    if let Some(shown) = answer.views.get(name).and_then(|view| found(view, whose)) {
+        return Some(shown);
     }
-    let told =
-        answer.messages.iter().filter(|told| told.only_for().is_none_or(|only| only == seat));
-    told.into_iter().find_map(|told| {
+    let mut told = answer
+        .messages
+        .iter()
+        .filter(|told| told.only_for().is_none_or(|only| Viewer::Seat(only) == viewer));
+    told.find_map(|told| {
         let data: Json = serde_json::from_str(told.data.get()).ok()?;
         let kind = short(&Json::from(&*told.kind).to_string(), 40);
         let view = told.views.as_ref().and_then(|views| views.get(name));
+        let changes = told.changes.get(name).into_iter().flatten();
+        let mut changed = changes.flat_map(|change| {
+            change.path.iter().filter(|part| part.is_string()).chain(&change.value)
+        });
         found(&data, &format!("the message {kind}"))
-            .or_else(|| found(view?, &format!("his view with the message {kind}")))
+            .or_else(|| found(view?, &format!("{whose} with the message {kind}")))
+            .or_else(|| {
+                changed.find_map(|value| found(value, &format!("the changes() for {kind}")))
+            })
     })
 }
 

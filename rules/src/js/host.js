@@ -281,7 +281,7 @@
     if (needsViews) members.push(yield* views(state));
     if (request.state) {
       // With both hooks the state itself never leaves the interpreter, so it may hold anything.
-      const isOpaque = loaded.about.saves && loaded.viewName !== null;
+      const isOpaque = loaded.about.saves && loaded.viewName !== null && typeof state?.toJSON !== 'function';
       const shownState = isOpaque ? ((yield* observe('save', state)) ?? null) : state;
       members.push(`"state":${json(shownState, isOpaque ? 'what save() returns' : 'the state', 'internal')}`);
     }

@@ -69,7 +69,7 @@ pub(super) struct Move {
     pub(super) choice: Option<Json>,
 }
 
-/// See the module's text.
+/// A battle in a runner, with the steps that it has taken.
 pub(super) struct Live {
     desk: Desk,
     seed: [u8; 16],
@@ -89,11 +89,21 @@ struct Said {
     end: Option<End>,
     views: BTreeMap<String, Box<RawValue>>,
     log: Vec<String>,
+    warnings: Vec<String>,
+}
+
+/// The page stops at mistakes with which a cluster would play on.
+fn refuse_warnings(warnings: &[String], log: &[String]) -> Result<(), Fault> {
+    if warnings.is_empty() {
+        return Ok(());
+    }
+    Err(Fault::Thrown { message: warnings.join("\n"), stack: String::new(), log: log.to_vec() })
 }
 
 impl Live {
     /// Begins a battle.
     pub(super) fn begin(pool: &Arc<Pool>, setup: &Setup) -> Result<Self, Fault> {
+        refuse_warnings(&pool.about().warnings, &pool.about().log)?;
         let unwritable = |error: serde_json::Error| Fault::Gone(error.to_string());
         let players = to_raw_value(&setup.players).map_err(unwritable)?;
         let rule_set = to_raw_value(&pool.rule_sets().first()).map_err(unwritable)?;
@@ -117,10 +127,11 @@ impl Live {
 
     fn ask(&mut self, order: &Order<'_>, at: Moment, views: &[Viewer]) -> Result<Said, Fault> {
         let seed = seed_of(&self.seed, at.draw);
-        self.desk.ask_for(
-            order,
-            &Wanted { seed: &seed, now: at.at, views, state: false, check: false, lazy: false },
-        )
+        let wanted =
+            Wanted { seed: &seed, now: at.at, views, state: false, check: false, lazy: false };
+        let said: Said = self.desk.ask_for(order, &wanted)?;
+        refuse_warnings(&said.warnings, &said.log)?;
+        Ok(said)
     }
 
     fn keep(&mut self, kind: Kind, seat: Option<usize>, choice: Option<Box<RawValue>>, said: Said) {

@@ -1,0 +1,62 @@
+//! What a test has not exercised, so that a pass is not taken for more than it is.
+
+use super::matchups::Matchups;
+use super::play::gives_up;
+use super::screen::{count, several};
+use crate::call::About;
+use crate::record::{Deed, Step};
+
+/// Fewer battles than this are reported as little coverage.
+const BATTLES_ENOUGH: u64 = 100;
+/// Gaps that are listed.
+const GAPS_MAX: usize = 10;
+
+/// Counts what the finished battles contained.
+#[derive(Default)]
+pub(super) struct Coverage {
+    battles: u64,
+    has_timeout: bool,
+    has_leave: bool,
+    /// Battles that a player ended by giving up or leaving.
+    given_up: u64,
+}
+
+impl Coverage {
+    pub(super) fn add(&mut self, steps: &[Step]) {
+        self.battles += 1;
+        self.has_timeout |= steps.iter().any(|step| matches!(step.deed, Deed::Timeout(_)));
+        let last = steps.last().map(|step| &step.deed);
+        let has_left = matches!(last, Some(Deed::Leave(_)));
+        self.has_leave |= has_left;
+        let has_given_up = matches!(last, Some(Deed::Choose(choice)) if gives_up(choice));
+        self.given_up += u64::from(has_left || has_given_up);
+    }
+
+    /// One line for each gap; none if the test was thorough.
+    pub(super) fn gaps(&self, about: &About, matchups: &Matchups) -> Vec<String> {
+        let mut gaps = Vec::new();
+        if self.battles < BATTLES_ENOUGH {
+            let battles = several(self.battles, "battle");
+            gaps.push(format!("only {battles}: ask for more with --battles or --seconds"));
+        }
+        let (played, all) = matchups.covered(self.battles);
+        if played < all {
+            gaps.push(format!("only {} of {} pairings of teams", count(played), count(all)));
+        }
+        if 4 * self.given_up > self.battles {
+            gaps.push(format!("a player gave up in {}", several(self.given_up, "battle")));
+        }
+        if !self.has_timeout {
+            gaps.push("no player ran out of time".into());
+        }
+        if about.leave && !self.has_leave {
+            gaps.push("leave() was never called".into());
+        }
+        gaps.extend(
+            matchups.unplayed_rule_sets(self.battles).map(|id| format!("no battle in {id}")),
+        );
+        gaps.extend(matchups.left_out.iter().cloned());
+        gaps.truncate(GAPS_MAX);
+        gaps
+    }
+}

@@ -1,0 +1,124 @@
+//! Which teams meet in which rule set in random battles.
+
+use std::sync::Arc;
+
+use serde_json::Value as Json;
+use serde_json::value::to_raw_value;
+
+use super::screen::short_value;
+use super::wrong::Wrong;
+use crate::call::{Fault, Order};
+use crate::desk::Moment;
+use crate::pool::Pool;
+use crate::record::Record;
+
+/// Rule sets, each with the teams that may play in it. Neither list is empty.
+pub(super) struct Matchups {
+    sets: Vec<(Json, Vec<Json>)>,
+    /// Turns the lists of teams, so that short tests with different seeds play different teams.
+    offset: u64,
+    /// What can't be played, and why.
+    pub(super) left_out: Vec<String>,
+}
+
+impl Matchups {
+    /// Each of the pool's rule sets with the ready-made teams that `checkTeam` accepts for it.
+    pub(super) fn checked(pool: &Arc<Pool>, seed: u64) -> Result<Self, Wrong> {
+        let teams = teams_of(pool);
+        let (mut sets, mut left_out, mut first_refusal) = (Vec::new(), Vec::new(), None);
+        for rule_set in pool.rule_sets() {
+            let mut accepted = Vec::new();
+            for team in &teams {
+                match refusal(pool, team, rule_set) {
+                    Ok(None) => accepted.push(team.clone()),
+                    Ok(Some(refusal)) => _ = first_refusal.get_or_insert(refusal),
+                    // The rules bring no teams, so `checkTeam` need not expect this one.
+                    Err(Wrong::Fault(Fault::Thrown { .. })) if teams == [Json::Null] => {}
+                    Err(wrong) => return Err(wrong),
+                }
+            }
+            match accepted.is_empty() {
+                true => {
+                    left_out.push(format!("checkTeam() accepts no team for {}", id_of(rule_set)))
+                }
+                false => sets.push((rule_set.clone(), accepted)),
+            }
+        }
+        if sets.is_empty() && teams == [Json::Null] {
+            let left_out = vec!["the rules have no `teams`, so both players brought null".into()];
+            return Ok(Self { left_out, ..Self::unchecked(pool) });
+        }
+        if sets.is_empty() {
+            let refusal = first_refusal.unwrap_or_default();
+            return Err(Wrong::Misuse(format!("checkTeam() refuses all of `teams`: {refusal}")));
+        }
+        let is_refused = |team: &&Json| sets.iter().all(|(_, accepted)| !accepted.contains(team));
+        let refused = teams.iter().filter(is_refused);
+        left_out
+            .extend(refused.map(|team| format!("checkTeam() refuses {}", short_value(team, 50))));
+        Ok(Self { sets, offset: seed % teams.len() as u64, left_out })
+    }
+
+    /// All ready-made teams in all rule sets, for battles whose outcome does not matter.
+    pub(super) fn unchecked(pool: &Pool) -> Self {
+        let sets = pool.rule_sets().iter().map(|rule_set| (rule_set.clone(), teams_of(pool)));
+        Self { sets: sets.collect(), offset: 0, left_out: Vec::new() }
+    }
+
+    /// The teams and the rule set of one battle.
+    pub(super) fn like(pool: &Pool, record: &Record) -> Self {
+        let rule_set = record.rule_set.as_ref().unwrap_or_else(|| &pool.rule_sets()[0]).clone();
+        let teams = record.players.iter().map(|player| player.team.clone()).collect();
+        Self { sets: vec![(rule_set, teams)], offset: 0, left_out: Vec::new() }
+    }
+
+    /// The rule set and teams of a battle. Rule sets take turns, and a team meets all others before it meets itself.
+    pub(super) fn of(&self, number: u64) -> (&Json, [&Json; 2]) {
+        let (rule_set, teams) = nth(&self.sets, number);
+        let turn = number / self.sets.len() as u64;
+        let (first, distance) = (turn + self.offset, 1 + turn / teams.len() as u64);
+        (rule_set, [nth(teams, first), nth(teams, first + distance)])
+    }
+
+    /// How many different pairings this many battles have played, and how many there are.
+    pub(super) fn covered(&self, battles: u64) -> (u64, u64) {
+        let count = self.sets.len() as u64;
+        (0..).zip(&self.sets).fold((0, 0), |(played, all), (place, (_, teams))| {
+            let pairings = (teams.len() as u64).pow(2);
+            (played + battles.saturating_sub(place).div_ceil(count).min(pairings), all + pairings)
+        })
+    }
+
+    /// Ids of the rule sets that this many battles have not reached.
+    pub(super) fn unplayed_rule_sets(&self, battles: u64) -> impl Iterator<Item = &str> {
+        let played = usize::try_from(battles).unwrap_or(usize::MAX);
+        self.sets.iter().skip(played).map(|(rule_set, _)| id_of(rule_set))
+    }
+}
+
+/// Counts round and round a list that is not empty.
+fn nth<T>(items: &[T], number: u64) -> &T {
+    &items[usize::try_from(number % items.len() as u64).unwrap_or_default()]
+}
+
+fn id_of(rule_set: &Json) -> &str {
+    rule_set["id"].as_str().unwrap_or_default()
+}
+
+fn teams_of(pool: &Pool) -> Vec<Json> {
+    let teams = &pool.about().teams;
+    if teams.is_empty() { vec![Json::Null] } else { teams.clone() }
+}
+
+fn refusal(pool: &Arc<Pool>, team: &Json, rule_set: &Json) -> Result<Option<String>, Wrong> {
+    let raw = |value| to_raw_value(value).map_err(|it| Wrong::Fault(Fault::Gone(it.to_string())));
+    let order = Order::Team { team: &raw(team)?, rule_set: &raw(rule_set)? };
+    let seed = "0".repeat(32);
+    let moment =
+        Moment { seed: &seed, now: 0, views: &[], state: false, check: false, lazy: false };
+    let answer = pool.desk().ask(&order, &moment).map_err(Wrong::Fault)?;
+    match answer.warnings.is_empty() {
+        true => Ok(answer.refused),
+        false => Err(Wrong::Misuse(answer.warnings.join("\n"))),
+    }
+}

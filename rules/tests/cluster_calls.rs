@@ -1,0 +1,227 @@
+//! Calls as a cluster makes them: views and changes for messages, checkpoints, and rules that bend `rules.d.ts`.
+
+#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+
+mod support;
+
+use serde_json::{Value as Json, json};
+use serverv2_rules::{Change, Desk, Order, Viewer};
+
+use support::{Battle, counting, pool};
+
+fn started(members: &str) -> Battle {
+    Battle::started(&pool(&counting(members)))
+}
+
+#[test]
+fn rules_get_the_rule_set_and_the_reason_for_leaving() {
+    let mut battle = started(
+        "start: (players, tell, ruleSet) => ({ n: 0, ruleSet }),
+         leave(state, seat, tell, reason) { state.reason = reason; },
+         checkTeam: (team, { id }) => `${team} in ${id}`",
+    );
+    let answer = battle.ask(&Order::Leave { seat: 1, reason: "disconnect" }).unwrap();
+    let rule_set = json!({"id": "blitz", "settings": {"goal": 9}});
+    assert_eq!(answer.views["0"], json!({"n": 0, "ruleSet": rule_set, "reason": "disconnect"}));
+    assert_eq!(battle.refusal(&json!("owl")).unwrap(), "owl in blitz");
+}
+
+#[test]
+fn changes_decides_what_each_recipient_gets_with_a_message() {
+    let mut battle = started(
+        "choose(state, seat, choice, tell) { state.n = 1; tell('all', 'a', 5); tell(1, 'b'); state.n = 2; },
+         changes: (state, viewer, { data }) =>
+           ({ 0: [[['n'], data], [['x'], undefined]], 1: true, report: true })[viewer]",
+    );
+    let answer = battle.choose("go").unwrap();
+    let [open, secret] = &answer.messages[..] else { panic!("{answer:?}") };
+    let change = |key: &str, value| Change { path: vec![key.into()], value };
+    assert_eq!(open.changes["0"], [change("n", Some(json!(5))), change("x", None)]);
+    assert_eq!(json!(open.views), json!({"1": {"n": 1}, "report": {"n": 1}}));
+    assert_eq!((open.changes.len(), secret.changes.len(), &secret.views), (1, 0, &open.views));
+    assert_eq!(answer.views["spectator"], json!({"n": 2}));
+}
+
+#[test]
+fn views_changes_and_saves_leave_the_random_stream_alone() {
+    let pool = pool(&counting(
+        "choose(state, seat, choice, tell) { tell('all', 'a'); tell('all', 'b', Math.random()); },
+         choices: () => [Math.random()], view: () => Math.random(), changes: () => Math.random() < 2,
+         save: (state) => ({ ...state, noise: Math.random() }), load: (saved) => saved",
+    ));
+    let played = |views: &[Viewer]| {
+        let mut battle = Battle { views: views.to_vec(), ..Battle::started(&pool) };
+        if !views.is_empty() {
+            battle.with_moment(Desk::save).unwrap();
+        }
+        let answer = battle.choose("go").unwrap();
+        format!("{} {:?}", answer.messages[1].data, answer.choices)
+    };
+    assert_eq!(played(&support::EVERYBODY), played(&[]));
+}
+
+#[test]
+fn a_failing_view_fails_only_a_look_at_it() {
+    let deep = "Array.from({ length: 200 }).reduce((inner) => [inner], 0)";
+    for failing in ["state.no.such", "1n", "undefined", "Promise.reject(new Error('no'))", deep] {
+        let mut battle = started(&format!(
+            "views: 'message', view: (state, viewer) => (viewer === 1 ? {failing} : state)"
+        ));
+        let answer = battle.choose("go").unwrap();
+        for views in [&answer.views, answer.messages[0].views.as_ref().unwrap()] {
+            assert_eq!(views.keys().collect::<Vec<_>>(), ["0", "report", "spectator"], "{failing}");
+        }
+        battle.ask(&Order::Look).unwrap_err();
+        battle.choose("go").unwrap();
+    }
+    let answer = started("changes() { throw new Error('no'); }").choose("go").unwrap();
+    assert!(answer.messages[0].views.is_none() && answer.warnings[0].contains("changes()"));
+}
+
+#[test]
+fn lazy_calls_skip_what_nobody_needs() {
+    let mut battle = started("wire: 'battle', choose(state) { state.n += 1; }");
+    assert!(battle.choose("go").unwrap().views.is_empty());
+    let look = battle.ask(&Order::Look).unwrap();
+    assert!(look.choices[0].is_empty() && look.views["0"]["n"] == 1);
+    battle.choose("go").unwrap();
+    assert_eq!(battle.choose("go").unwrap().views["0"]["n"], 3);
+}
+
+#[test]
+fn a_battle_goes_on_from_a_checkpoint() {
+    let pool = pool(&counting(
+        r"save({ n }) { if (n === 1) throw new Error('not this one'); return n === 2 ? { n, text: '\ud83d' } : null; },
+          load({ n, text }, tell) { tell('all', 'loaded'); return { n, code: text.charCodeAt(0) }; }",
+    ));
+    assert!(pool.about().saves);
+    let mut battle = Battle::started(&pool);
+    assert!(battle.with_moment(Desk::save).unwrap().is_none());
+    battle.choose("go").unwrap();
+    battle.with_moment(Desk::save).unwrap_err();
+    battle.choose("go").unwrap();
+    let saved = battle.with_moment(Desk::save).unwrap().unwrap();
+
+    let mut copy = Battle::new(&pool);
+    let loaded = copy.with_moment(|desk, moment| desk.load(&saved, moment)).unwrap();
+    assert!(loaded.messages.is_empty() && loaded.choices[0].len() == 1);
+    assert_eq!(loaded.views["0"], json!({"n": 2, "code": 0xd83d}));
+    assert!(copy.choose("go").unwrap().end.is_some());
+}
+
+#[test]
+fn every_function_may_be_async() {
+    let later = |body: &str| format!("{{ await null; await null; {body} }}");
+    let members = [
+        ("start()", "return { n: 0 };"),
+        ("choices(state, seat)", "return seat === 0 ? new Set(['go']) : false;"),
+        ("choose(state, seat, choice, tell)", "state.n += 1; tell('all', 'counted');"),
+        ("end({ n })", "return n > 1 && { winner: 1 };"),
+        ("view({ n })", "return [n];"),
+        ("changes({ n }, viewer)", "return viewer === 0 || [[[0], n]];"),
+        ("checkTeam(team)", "return team ? null : 'none';"),
+        ("save(state)", "return state;"),
+        ("load(saved)", "return saved;"),
+    ];
+    let members = members.map(|(head, body)| format!("async {head} {}", later(body)));
+    let mut battle = started(&members.join(","));
+    let answer = battle.ask(&Order::Timeout { seat: 0 }).unwrap();
+    assert_eq!((answer.choices[0][0].get(), &answer.end), ("\"go\"", &None));
+    assert_eq!(answer.messages[0].views.as_ref().unwrap()["0"], json!([1]));
+    assert_eq!(answer.messages[0].changes["1"][0].value, Some(json!(1)));
+    let saved = battle.with_moment(Desk::save).unwrap().unwrap();
+    battle.with_moment(|desk, moment| desk.load(&saved, moment)).unwrap();
+    assert_eq!(battle.choose("go").unwrap().end.unwrap().winner, Some(1));
+    assert_eq!((battle.refusal(&json!(1)), battle.refusal(&json!(0))), (None, Some("none".into())));
+
+    let fault =
+        Battle::new(&pool(&counting("end: () => new Promise(() => {})"))).start().unwrap_err();
+    assert!(fault.to_string().contains("end() waits for something"), "{fault}");
+}
+
+#[test]
+fn end_is_read_as_javascript_programmers_mean_it() {
+    let start = |end: &str| Battle::new(&pool(&counting(&format!("end: () => {end}")))).start();
+    for falsy in ["false", "0", "''", "undefined"] {
+        assert_eq!(start(falsy).unwrap().end, None, "{falsy}");
+    }
+    for draw in ["true", "'draw'", "({})"] {
+        let answer = start(draw).unwrap();
+        assert!(answer.end.unwrap().winner.is_none() && answer.warnings[0].contains("end()"));
+    }
+    for wrong in ["1", "({ winner: 'a' })"] {
+        assert!(start(wrong).unwrap_err().to_string().contains("end()"), "{wrong}");
+    }
+}
+
+#[test]
+fn an_unclear_answer_of_check_team_refuses_the_team() {
+    let mut battle = Battle::new(&pool(&counting("checkTeam: (team) => team")));
+    for accepted in [Json::Null, json!(true), json!([])] {
+        assert_eq!(battle.refusal(&accepted), None);
+    }
+    assert_eq!(battle.refusal(&json!(["a", "b"])).unwrap(), "a,b");
+    assert!(battle.refusal(&json!(false)).is_some());
+    for unclear in [json!(""), json!(0), json!({"ok": true})] {
+        assert!(battle.refusal(&unclear).unwrap().contains("checkTeam()"), "{unclear}");
+    }
+}
+
+#[test]
+fn a_misspelt_view_does_not_reveal_the_state() {
+    for name in ["veiw", "View", "views", "vew"] {
+        let pool = pool(&counting(&format!("{name}: () => 'masked'")));
+        assert!(pool.about().warnings[0].contains(name), "{name}");
+        assert_eq!(Battle::new(&pool).start().unwrap().views["spectator"], "masked");
+    }
+    assert!(
+        pool(&counting("round() {}, preview() {}, name: 'x', turns: 3"))
+            .about()
+            .warnings
+            .is_empty()
+    );
+}
+
+#[test]
+fn unpaired_surrogates_are_replaced_wherever_they_are() {
+    let pool = pool(&counting(
+        r"start(players, tell) { tell('all', '\ud83d', '\udc00'); console.log('\ud83d'); return { '\ud83d': '\\ud83d😀' }; },
+          choose() { throw new Error('\ud83d'); }, end: () => ({ winner: 0, reason: '\ud83d' }),
+          teams: ['\ud83d'], checkTeam: () => '\ud83d'",
+    ));
+    let mut battle = Battle::new(&pool);
+    let answer = battle.start().unwrap();
+    assert_eq!(answer.views["0"], json!({"\u{fffd}": "\\ud83d😀"}));
+    let refusal = battle.refusal(&Json::Null).unwrap();
+    for text in [&answer.messages[0].kind, &answer.log[0], &answer.end.unwrap().reason, &refusal] {
+        assert_eq!(text, "\u{fffd}");
+    }
+    assert_eq!(battle.choose("go").unwrap_err().to_string(), "Error: \u{fffd}");
+}
+
+#[test]
+fn rules_may_be_declared_in_any_way() {
+    let object = "{ start: () => ({}), choices: () => [1], choose() {}, end: () => null }";
+    let methods = "start() { return {}; } choices() { return [1]; } choose() {} end() {}";
+    for source in [
+        format!("const rules = {object};"),
+        format!("'use strict'; let rules = {object};"),
+        format!("class rules {{ {methods} }}"),
+        format!("export default class {{ {methods} }}"),
+        format!("export default new (class {{ {methods} }})();"),
+    ] {
+        let pool = pool(&source);
+        assert!(pool.about().warnings.is_empty(), "{source}");
+        Battle::started(&pool);
+    }
+}
+
+#[test]
+fn the_whole_console_is_there() {
+    let names = "assert clear count countReset debug dir dirxml error group groupCollapsed groupEnd info log table \
+        time timeEnd timeLog timeStamp profile profileEnd trace warn";
+    let start = format!(
+        "start() {{ for (const name of '{names}'.split(' ')) for (const it of [0, 1n, Symbol(), Object.create(null)]) console[name](it); return {{}}; }}"
+    );
+    assert_eq!(Battle::new(&pool(&counting(&start))).start().unwrap().log[0], "Assertion failed");
+}

@@ -1,0 +1,186 @@
+//! Real runner processes that are stopped, killed or out of memory. No innocent battle ends.
+
+#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+
+mod support;
+
+use std::fs::{self, OpenOptions};
+use std::sync::Arc;
+use std::time::Duration;
+use std::{env, io, thread};
+
+use rustix::process::{Pid, Signal, kill_process};
+use serverv2_rules::{Desk, Fault, Launch, Limits, Pool, usage};
+
+use support::{Battle, bundle, counting};
+
+const MEMORY: usize = 64 * 1024 * 1024;
+const RULES: &str = "
+  start: () => ({ n: 0, kept: [] }),
+  view: ({ n, caught }) => ({ n, caught }),
+  end: () => null,
+  save: ({ n, kept }) => (kept.length === 0 ? { n: n + 100, kept } : null),
+  load: (saved) => saved,
+  choose(state, seat, choice) {
+    const megabytes = (count) => new Uint8Array(count << 20).fill(1);
+    state.n += 1;
+    if (choice === 'slow') for (let at = 0; at < 5e6; at += 1);
+    if (choice === 'leak') state.kept.push(megabytes(10));
+    if (choice === 'hold') state.kept.push(megabytes(30));
+    if (choice === 'crumbs') for (;;) state.kept = [state.kept];
+    if (choice === 'catch') try { const all = []; while (all.length < 5) all.push(megabytes(10)); } catch { state.caught = true; }
+  }";
+
+/// Not a test: the other tests start this program as their runner, with the answers on descriptor 3.
+#[test]
+fn runner() {
+    if env::var_os("RULES_RUNNER").is_some() {
+        let answers = OpenOptions::new().write(true).open("/proc/self/fd/3").unwrap();
+        serverv2_rules::serve(io::stdin().lock(), answers, true).unwrap();
+    }
+}
+
+/// Each runner first executes the shell command `before`.
+fn launch(before: &str) -> Result<Arc<Pool>, Fault> {
+    let script = format!("{before}\nRULES_RUNNER=1 exec \"$0\" --exact runner 3>&1 >/dev/null");
+    let program = env::current_exe().unwrap().to_string_lossy().into_owned();
+    let launch = Launch::Process("/bin/sh".into(), vec!["-c".into(), script, program]);
+    Pool::new(launch, bundle(&counting(RULES)), Limits { memory: MEMORY, ..Limits::default() })
+}
+
+/// Two battles in one process, each after one choice, and that process.
+fn neighbours() -> (Arc<Pool>, [Battle; 2], u32) {
+    let pool = launch("").unwrap();
+    let battles = [(); 2].map(|()| {
+        let mut battle = Battle::started(&pool);
+        battle.desk.allow(Duration::from_secs(60));
+        assert_eq!(count(&mut battle, "go"), 1);
+        battle
+    });
+    let [process] = pool.process_ids()[..] else { panic!("they share one process") };
+    (pool, battles, process)
+}
+
+fn count(battle: &mut Battle, choice: &str) -> u64 {
+    battle.choose(choice).unwrap().views["0"]["n"].as_u64().unwrap()
+}
+
+fn send(process: u32, signal: Signal) {
+    kill_process(Pid::from_raw(process.try_into().unwrap()).unwrap(), signal).unwrap();
+}
+
+/// Waits for all threads to stop: the signal reaches them one after the other.
+fn stop(process: u32) {
+    send(process, Signal::STOP);
+    wait_until(|| {
+        fs::read_dir(format!("/proc/{process}/task")).unwrap().all(|task| {
+            fs::read_to_string(task.unwrap().path().join("stat")).unwrap().contains(") T ")
+        })
+    });
+}
+
+fn wait_until(condition: impl Fn() -> bool) {
+    while !condition() {
+        thread::sleep(Duration::from_millis(1));
+    }
+}
+
+#[test]
+fn a_stopped_process_is_replaced_whether_it_is_read_or_written() {
+    // The long choice does not fit into the pipe.
+    for choice in ["go".to_owned(), "x".repeat(2 << 20)] {
+        let (pool, [mut asking, mut other], process) = neighbours();
+        stop(process);
+        assert_eq!(count(&mut asking, &choice), 2);
+        assert!(!pool.process_ids().contains(&process) && other.desk.is_cold());
+        other.desk.warm_up().unwrap();
+        assert!(!other.desk.is_cold());
+        assert_eq!(count(&mut other, "go"), 2);
+        assert_eq!(pool.process_ids().len(), 1, "they share a process again");
+    }
+}
+
+#[test]
+fn a_process_that_stops_while_loading_is_replaced() {
+    let directory = tempfile::tempdir().unwrap();
+    let marker = directory.path().join("stopped");
+    let once = format!("[ -e '{0}' ] || {{ : > '{0}'; kill -STOP $$; }}", marker.display());
+    Battle::started(&launch(&once).unwrap());
+}
+
+#[test]
+fn a_call_whose_process_is_killed_is_repeated() {
+    for signal in [Signal::TERM, Signal::KILL] {
+        let (_pool, [mut asking, mut other], process) = neighbours();
+        let (restarts, stat) = (usage().restarts, format!("/proc/{process}/stat"));
+        let ticks = || {
+            let stat = fs::read_to_string(&stat).unwrap();
+            stat.rsplit_once(')').unwrap().1.split_whitespace().nth(11).unwrap().to_owned()
+        };
+        let idle = ticks();
+        thread::scope(|scope| {
+            let call = scope.spawn(|| count(&mut asking, "slow"));
+            wait_until(|| ticks() != idle || call.is_finished());
+            send(process, signal);
+            assert_eq!(call.join().unwrap(), 2);
+        });
+        assert_eq!(count(&mut other, "go"), 2);
+        assert!(usage().restarts > restarts);
+    }
+}
+
+#[test]
+fn a_battle_is_blamed_when_fresh_processes_fail_too() {
+    let directory = tempfile::tempdir().unwrap();
+    let marker = directory.path().join("started");
+    let pool = launch(&format!("[ -e '{0}' ] && exit 9; : > '{0}'", marker.display())).unwrap();
+    let mut battle = Battle::started(&pool);
+    send(pool.process_ids()[0], Signal::KILL);
+    assert!(matches!(battle.choose("go"), Err(Fault::Gone(_))));
+}
+
+#[test]
+fn a_lost_battle_is_rebuilt_from_its_last_checkpoint() {
+    let (_pool, [mut saved, mut other], process) = neighbours();
+    saved.with_moment(Desk::save).unwrap().unwrap();
+    assert_eq!(count(&mut saved, "go"), 2);
+    assert!(saved.desk.cpu() > Duration::ZERO && usage().resident_bytes > 0);
+    send(process, Signal::KILL);
+    wait_until(|| saved.desk.is_cold());
+    // These rules add 100 when they save.
+    assert_eq!((count(&mut saved, "go"), count(&mut other, "go")), (103, 2));
+}
+
+#[test]
+fn dropping_a_battle_does_not_wait_for_its_process() {
+    let (pool, [dropped, mut other], process) = neighbours();
+    stop(process);
+    drop(dropped);
+    send(process, Signal::CONT);
+    assert_eq!(count(&mut other, "go"), 2);
+    assert_eq!(pool.process_ids(), [process]);
+}
+
+#[test]
+fn only_the_battle_that_uses_up_the_memory_ends() {
+    for choice in ["leak", "crumbs"] {
+        let (_pool, [mut leaking, mut other], _) = neighbours();
+        let fault = (2..20).find_map(|turn| {
+            let fault = leaking.choose(choice).err();
+            assert_eq!(count(&mut other, "go"), turn);
+            fault
+        });
+        assert_eq!(fault.unwrap().to_string(), "InternalError: out of memory");
+    }
+}
+
+#[test]
+fn a_battle_never_sees_that_a_neighbour_has_taken_the_memory() {
+    let (pool, [mut large, mut modest], _) = neighbours();
+    count(&mut large, "hold");
+    count(&mut large, "hold");
+    let answer = modest.choose("catch").unwrap();
+    assert_eq!(answer.views["0"], serde_json::json!({"n": 2}));
+    assert_eq!(count(&mut large, "go"), 4);
+    assert_eq!(pool.process_ids().len(), 2, "the large battle has a process of its own");
+}

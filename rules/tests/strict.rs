@@ -1,0 +1,148 @@
+//! `rules test` fails on mistakes with which a cluster plays on, and says how much it has covered.
+
+#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+
+mod support;
+
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use serde_json::json;
+use serverv2_rules::author::{Recorded, Replay, Test, Tested, replay, test};
+use serverv2_rules::workbench::Workbench;
+use serverv2_rules::{Launch, Limits, Pool};
+
+use support::{Battle, bundle, counting, pool};
+
+fn run(pool: &Arc<Pool>, battles: u64, out: &mut dyn Write) -> (Tested, Option<Recorded>) {
+    let directory = tempfile::tempdir().unwrap();
+    let folder = directory.path().to_owned();
+    let options =
+        Test { battles: Some(battles), seconds: 0, seed: Some(1), folder, colours: false };
+    let tested = test(pool, &options, out).unwrap();
+    let recorded = tested.file.as_deref().map(|file| Recorded::read(file).unwrap());
+    (tested, recorded)
+}
+
+fn passed(pool: &Arc<Pool>, battles: u64) -> String {
+    let mut out = Vec::new();
+    let (tested, _) = run(pool, battles, &mut out);
+    let out = String::from_utf8(out).unwrap();
+    assert_eq!(tested.wrong, None, "{out}");
+    out
+}
+
+#[test]
+fn mistakes_that_a_cluster_plays_are_named_and_can_be_replayed() {
+    let secret = "start: () => ({ n: 0, word: 'amber' }), hidden: ({ word }) => [word]";
+    let spectators =
+        format!("{secret}, view: ({{ n, word }}, viewer) => (viewer === 'spectator' ? word : n)");
+    let changes = format!("{secret}, view: () => ({{}}), changes: ({{ word }}) => [[['w'], word]]");
+    for (members, expected) in [
+        ("veiw: () => 1", "`veiw` but no `view`"),
+        ("playerView: () => 1", "everybody sees the whole state"),
+        ("view: undefined", "`view` must be a function"),
+        ("checkteam() {}", "no `checkTeam`"),
+        ("team: [1]", "no `teams`"),
+        ("wire: 'Battle'", "`wire` must be"),
+        ("views: true", "`views` must be"),
+        ("leave: 1", "`leave` must be a function"),
+        ("save: (state) => state", "only together"),
+        ("start: () => ({ n: 0, hands: [new Map()] })", "has a Map at .hands[0]"),
+        ("start: () => ({ n: 0, seen: new Set() }), view: () => 1", "the state has a Set at .seen"),
+        ("view: () => ({ hp: 0 / 0 })", "view() gives for 0 has NaN at .hp"),
+        ("view: () => [undefined]", "has undefined at [0]"),
+        ("view: () => new (class Hand { get size() { return 1; } })()", "an instance of Hand"),
+        ("choices: () => [{ at: new Date() }]", "a choice has an instance of Date"),
+        (
+            "choose(state, s, c, tell) { state.n += 1; tell(0, 'hit', [1 / 0]); }",
+            "hit has Infinity",
+        ),
+        (
+            "choose(state, s, c, tell) { state.n += 1; tell('all', 'TURN_ACTION'); }",
+            "the server sends too",
+        ),
+        (
+            "choose(state, s, c, tell) { state.n += 1; tell('all', 'BATTLE_END'); }",
+            "the battle goes on",
+        ),
+        ("choose: (state) => ({ ...state, n: state.n + 1 })", "choose() returns a new state"),
+        ("end: ({ n }) => n > 1", "counts as a draw"),
+        ("end: ({ n }) => n > 1 && { winner: 0, raeson: 'x' }", "`raeson`"),
+        ("teams: [1], checkTeam: () => ''", "checkTeam() must return nothing"),
+        ("teams: [1], checkTeam: () => false", "checkTeam() refuses all"),
+        ("changes: () => [[['no', 'such'], 1]]", "has no such place"),
+        ("save: () => ({}), load: () => ({ n: 0 })", "after save() and load()"),
+        ("view(state) { state.n += 0.125; return 1; }", "when nobody looks"),
+        (&spectators, "Spectators see"),
+        (&changes, "the changes() for 'counted'"),
+    ] {
+        let pool = pool(&counting(members));
+        Battle::started(&pool).choose("go").unwrap();
+        let (tested, recorded) = run(&pool, 3, &mut io::sink());
+        let wrong = tested.wrong.unwrap_or_else(|| panic!("{members} passes"));
+        let text = wrong.text(pool.bundle());
+        assert!(text.contains(expected), "{members}: {text}");
+        let Some(recorded) = recorded else { continue };
+        let options = Replay { interactive: false, colours: false };
+        let again = replay(&pool, &recorded, &options, &mut io::empty(), &mut io::sink()).unwrap();
+        assert_eq!(again.wrong.map(|wrong| wrong.title()), Some(wrong.title()), "{members}");
+    }
+}
+
+#[test]
+fn rules_that_save_may_keep_anything_in_their_state() {
+    let members = "start: () => ({ n: 0, seen: new Set([1]) }), view: ({ n, seen }) => ({ n, seen: [...seen], no: undefined }),
+        save: ({ n, seen }) => [n, ...seen], load: ([n, ...seen]) => ({ n, seen: new Set(seen) }),
+        changes: ({ n }) => [[['n'], n]]";
+    passed(&pool(&counting(members)), 10);
+}
+
+#[test]
+fn the_authors_page_stops_at_such_mistakes() {
+    for members in ["veiw: () => 1", "view: () => new Map()"] {
+        let bench =
+            Workbench::new(Launch::Thread, Ok(bundle(&counting(members))), Limits::default(), 0);
+        assert!(bench.scene().fault.is_some(), "{members}");
+    }
+}
+
+#[test]
+fn different_teams_meet_first_in_each_rule_set_that_accepts_them() {
+    let rules = counting(
+        "teams: [1, 2, 3, 4], checkTeam: (team, { settings }) => (team > settings.most ? 'too large' : null),
+         start([a, b], tell, { settings }) {
+           if (a.team === b.team || Math.max(a.team, b.team) > settings.most) throw new Error('wrong teams');
+           return { n: 0 };
+         }",
+    );
+    let sets =
+        [3, 2, 0].map(|most| json!({"id": format!("up_to_{most}"), "settings": {"most": most}}));
+    let pool =
+        Pool::with_rule_sets(Launch::Thread, bundle(&rules), Limits::default(), sets.to_vec());
+    let out = passed(&pool.unwrap(), 4);
+    for gap in
+        ["only 4 battles", "only 4 of 13 pairings", "no team for up_to_0", "checkTeam() refuses 4"]
+    {
+        assert!(out.contains(gap), "{out}");
+    }
+}
+
+#[test]
+fn giving_up_is_rare() {
+    let rules = counting(
+        "choices: (state, seat) => (seat === 0 ? ['go', { type: 'surrender' }] : ['resign']),
+         choose(state, seat, choice) { state.n += choice === 'go' ? 1 : 100; },
+         end: ({ n }) => n >= 10 && { winner: 0, reason: n > 99 ? 'gave_up' : 'played' }",
+    );
+    let (tested, _) = run(&pool(&rules), 50, &mut io::sink());
+    assert!(tested.steps > 450, "{tested:?}");
+}
+
+#[test]
+fn a_closed_pipe_does_not_hide_a_failure() {
+    let (reader, mut writer) = io::pipe().unwrap();
+    drop(reader);
+    let (tested, _) = run(&pool(&counting("invariant: () => false")), 1, &mut writer);
+    assert!(tested.wrong.is_some());
+}

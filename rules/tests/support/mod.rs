@@ -1,0 +1,85 @@
+//! A battle that tests drive call by call.
+
+#![allow(dead_code, reason = "each test program uses a part of it")]
+
+use std::sync::Arc;
+
+use serde_json::value::{RawValue, to_raw_value};
+use serde_json::{Value as Json, json};
+use serverv2_rules::chance::seed_of;
+use serverv2_rules::{Answer, Bundle, Desk, Fault, Launch, Limits, Moment, Order, Pool, Viewer};
+
+pub(crate) const EVERYBODY: [Viewer; 4] =
+    [Viewer::Seat(0), Viewer::Seat(1), Viewer::Spectator, Viewer::Report];
+
+/// Rules that count to three, with `members` added or replaced.
+pub(crate) fn counting(members: &str) -> String {
+    format!(
+        "module.exports = {{
+          start: () => ({{ n: 0 }}),
+          choices: (state, seat) => (seat === 0 ? ['go'] : []),
+          choose(state, seat, choice, tell) {{ state.n += 1; tell('all', 'counted', {{ n: state.n }}); }},
+          end: ({{ n }}) => (n >= 3 ? {{ winner: 0 }} : null),
+          {members}
+        }};"
+    )
+}
+
+pub(crate) fn bundle(source: &str) -> Arc<Bundle> {
+    let (id, version, file) = ("test".into(), "1".into(), "rules.js".into());
+    Arc::new(Bundle { id, version, file, source: source.into(), ..Bundle::default() })
+}
+
+pub(crate) fn pool(source: &str) -> Arc<Pool> {
+    Pool::new(Launch::Thread, bundle(source), Limits::default()).unwrap()
+}
+
+pub(crate) fn raw(value: &Json) -> Box<RawValue> {
+    to_raw_value(value).unwrap()
+}
+
+/// Asks as the server does.
+pub(crate) struct Battle {
+    pub(crate) desk: Desk,
+    pub(crate) views: Vec<Viewer>,
+    pub(crate) input: u32,
+}
+
+impl Battle {
+    pub(crate) fn new(pool: &Arc<Pool>) -> Self {
+        Self { desk: pool.desk(), views: EVERYBODY.to_vec(), input: 0 }
+    }
+
+    pub(crate) fn started(pool: &Arc<Pool>) -> Self {
+        let mut battle = Self::new(pool);
+        battle.start().unwrap();
+        battle
+    }
+
+    pub(crate) fn with_moment<T>(&mut self, work: impl FnOnce(&mut Desk, &Moment<'_>) -> T) -> T {
+        let (seed, views) = (seed_of(&[7; 16], self.input), &self.views);
+        let moment = Moment { seed: &seed, now: 0, views, state: false, check: false, lazy: true };
+        work(&mut self.desk, &moment)
+    }
+
+    pub(crate) fn ask(&mut self, order: &Order<'_>) -> Result<Answer, Fault> {
+        self.input += u32::from(!matches!(order, Order::Look));
+        self.with_moment(|desk, moment| desk.ask(order, moment))
+    }
+
+    pub(crate) fn start(&mut self) -> Result<Answer, Fault> {
+        let players = raw(&json!([{"id": "a", "team": null}, {"id": "b", "team": null}]));
+        let rule_set = raw(&json!({"id": "blitz", "settings": {"goal": 9}}));
+        self.ask(&Order::Start { players: &players, rule_set: &rule_set })
+    }
+
+    pub(crate) fn choose(&mut self, choice: &str) -> Result<Answer, Fault> {
+        self.ask(&Order::Choose { seat: 0, choice: &raw(&choice.into()) })
+    }
+
+    /// What `checkTeam` says.
+    pub(crate) fn refusal(&mut self, team: &Json) -> Option<String> {
+        let rule_set = raw(&json!({"id": "blitz", "settings": {}}));
+        self.ask(&Order::Team { team: &raw(team), rule_set: &rule_set }).unwrap().refused
+    }
+}
