@@ -39,7 +39,7 @@ impl Matchups {
             }
             match accepted.is_empty() {
                 true => {
-                    left_out.push(format!("checkTeam() accepts no team for {}", id_of(rule_set)))
+                    left_out.push(format!("checkTeam() accepts no team for {}", id_of(rule_set)));
                 }
                 false => sets.push((rule_set.clone(), accepted)),
             }
