@@ -18,7 +18,7 @@ use tracing::{info, warn};
 
 use super::builtin::BuiltinEngine;
 use super::engine::BattleEngine;
-use super::pack::{Pack, PackError};
+use super::pack::{Pack, PackError, manifest};
 use super::studio::{self, StudioEngine};
 
 /// Digits of a digest by which a pack may be named: fewer may mean another one tomorrow.
@@ -151,6 +151,9 @@ impl Engines {
                 ?ignored,
                 "a pack is loaded"
             );
+            for file in pack.empty_files() {
+                warn!(pack = pack.id, file, "a data file of a pack is empty");
+            }
             if !engines.ids.iter().any(|(_, there)| *there == reference) {
                 engines.ids.push((pack.id.clone(), reference));
             }
@@ -312,7 +315,7 @@ fn unusable(fault: &Fault, bundle: &Bundle) -> PackError {
 /// The folders of a packs folder that hold a pack, by name. A folder that is a pack itself counts as one.
 pub(crate) fn pack_folders(folder: &Path) -> Result<Vec<PathBuf>, EnginesError> {
     let failed = |error| EnginesError::Folder { folder: folder.to_owned(), error };
-    let holds_pack = |path: &Path| path.join("pack.json").is_file();
+    let holds_pack = |path: &Path| path.join(manifest::FILE).is_file();
     if holds_pack(folder) {
         return Ok(vec![folder.to_owned()]);
     }

@@ -17,6 +17,7 @@ mod files;
 #[cfg(test)]
 mod fuzz;
 mod loose;
+pub(super) mod manifest;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -82,6 +83,7 @@ pub struct Pack {
     chart: ElementChart,
     rule_sets: RuleSets,
     ignored: Ignored,
+    empty_files: Vec<String>,
 }
 
 /// By what clusters know a pack.
@@ -199,6 +201,11 @@ impl Pack {
     /// What is left out; say so at start.
     pub fn ignored(&self) -> Ignored {
         self.ignored
+    }
+
+    /// The data files without any entry: probably copies that were cut short.
+    pub fn empty_files(&self) -> &[String] {
+        &self.empty_files
     }
 
     /// A species by its data id.

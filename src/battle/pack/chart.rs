@@ -42,9 +42,10 @@ impl ElementChart {
         chart
     }
 
-    /// Takes over what a file says; the rest stays.
-    pub(super) fn add(&mut self, path: &str, text: &str) -> Result<(), PackError> {
+    /// Takes over what a file says; the rest stays. Gives the number of its factors.
+    pub(super) fn add(&mut self, path: &str, text: &str) -> Result<usize, PackError> {
         let rows: BTreeMap<Element, BTreeMap<Element, Spanned<f64>>> = parse(path, text)?;
+        let factors = rows.values().map(BTreeMap::len).sum();
         for (attacker, row) in rows {
             for (defender, factor) in row {
                 let known = FACTORS.into_iter().find(|known| *known == factor.value);
@@ -55,7 +56,7 @@ impl ElementChart {
                 self.0[attacker as usize][defender as usize] = known;
             }
         }
-        Ok(())
+        Ok(factors)
     }
 }
 

@@ -11,6 +11,7 @@ use serverv2_machine::Digest;
 use sha2::{Digest as _, Sha256};
 
 use super::loose::Loose;
+use super::manifest::{self, ManifestText};
 use super::{
     ElementChart, FILE_BYTES_MAX, FILES_MAX, ID_CHARS_MAX, Ignored, Learnable, Names,
     PACK_SKILLS_MAX, Pack, PackError, SPECIES_MAX, Skill, Species, chart,
@@ -155,13 +156,8 @@ struct SkillEntry {
 
 /// Reads `pack.json` and everything it names; the rule sets lie beside it.
 pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackError> {
-    let manifest_file = "pack.json";
-    let text = read(manifest_file).map_err(|reason| refuse(manifest_file, None, reason))?;
-    let text = text::file::plain(&text);
-    let manifest: Manifest = serde_json::from_str(&text).map_err(|error| {
-        let reason = with_hint(&text, Some(error.line() as u64), error.to_string());
-        refuse(manifest_file, Some(error.line() as u64), reason)
-    })?;
+    let manifest_file = manifest::FILE;
+    let manifest: Manifest = ManifestText::read(read)?.parse()?;
     let data = &manifest.data;
     if data.species.len() + data.skills.len() + data.elements.len() > FILES_MAX {
         return Err(refuse(manifest_file, None, format!("names more than {FILES_MAX} data files")));
@@ -186,22 +182,28 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackEr
         chart: ElementChart::default(),
         rule_sets: RuleSets::of_pack(rule_sets)?,
         ignored: Ignored::default(),
+        empty_files: Vec::new(),
     };
     for name in &data.species {
         let (path, text) = read_data(&mut hashes, "species", name)?;
-        add_species(&mut pack, &path, parse(&path, &text)?)?;
+        let entries: Vec<_> = parse(&path, &text)?;
+        pack.empty_files.extend(entries.is_empty().then(|| path.clone()));
+        add_species(&mut pack, &path, entries)?;
     }
     let mut effects = BTreeSet::new();
     for name in &data.skills {
         let (path, text) = read_data(&mut hashes, "skills", name)?;
-        add_skills(&mut pack, &mut effects, &path, parse(&path, &text)?)?;
+        let entries: Vec<_> = parse(&path, &text)?;
+        pack.empty_files.extend(entries.is_empty().then(|| path.clone()));
+        add_skills(&mut pack, &mut effects, &path, entries)?;
     }
     let mut former = hashes.clone();
     former.add_own("elements", chart::FORMER);
     let mut is_starters = data.elements.len() <= 1;
     for name in &data.elements {
         let (path, text) = read_data(&mut hashes, "elements", name)?;
-        pack.chart.add(&path, &text)?;
+        let factors = pack.chart.add(&path, &text)?;
+        pack.empty_files.extend((factors == 0).then_some(path));
         is_starters &= text == chart::STARTER;
     }
     if data.elements.is_empty() {
@@ -319,7 +321,7 @@ fn tabbed(text: &str, line: u64) -> Option<u64> {
 }
 
 /// A reason, and what in that line may look right and be the cause.
-fn with_hint(text: &str, line: Option<u64>, reason: String) -> String {
+pub(super) fn with_hint(text: &str, line: Option<u64>, reason: String) -> String {
     let line = line.and_then(|line| usize::try_from(line).ok());
     match line.and_then(|line| text::file::lookalike(text, line)) {
         Some(hint) => format!("{reason}; {hint}"),

@@ -66,6 +66,21 @@ fn load_bytes(pack: &[u8], species: &[u8], skills: &[u8]) -> Result<Pack, PackEr
 }
 
 #[test]
+fn a_data_file_without_entries_is_named_whatever_its_kind() {
+    assert_eq!(Pack::starter().empty_files(), [""; 0]);
+    let manifest = r#"{"id": "p", "version": "1", "data": {
+        "species": ["species.yaml", "a.yaml"], "skills": ["skills.yaml", "b.yaml"], "elements": ["c.yaml"]}}"#;
+    for empty in ["", "\u{feff}\r\n", "# to be written\n"] {
+        let read = |name: &str| match name {
+            "pack.json" => Ok(manifest.to_owned()),
+            _ => files::read_embedded(name).or_else(|_| Ok(empty.to_owned())),
+        };
+        let pack = files::load(&read, &rulesets::Files::new()).unwrap();
+        assert_eq!(pack.empty_files(), ["a.yaml", "b.yaml", "c.yaml"]);
+    }
+}
+
+#[test]
 fn anchors_and_merge_keys_are_followed() {
     let pack = load(PACK, SPECIES, SKILLS).unwrap();
     let skill = pack.skill("skill_b").unwrap();

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle};
 
 use super::super::pack::PackError;
+use super::super::pack::manifest::{self, ManifestText};
 use super::super::rulesets::{self, RuleSets};
 use crate::text;
 
@@ -24,31 +25,31 @@ struct Manifest {
     rules: Option<String>,
 }
 
+/// `None`: it is broken, and that of a pack of data, whose reader says what is wrong with it.
+fn manifest(folder: &Path) -> Result<Option<Manifest>, PackError> {
+    let text = ManifestText::in_folder(folder)?;
+    match text.parse() {
+        Err(error) if text.mentions("rules") => Err(error),
+        parsed => Ok(parsed.ok()),
+    }
+}
+
 /// The rules in this folder; `None` if the pack there brings none.
 pub fn read(folder: &Path) -> Result<Option<Bundle>, PackError> {
-    let manifest_file = "pack.json";
     let read = |name: &str| {
         let bytes = text::file::read_bytes(&folder.join(name), FILE_BYTES_MAX);
         let saved = bytes.and_then(|bytes| text::file::as_saved(&bytes));
         saved.map(|saved| text::file::plain(&saved))
     };
     let refuse = |file: &str, line, reason| PackError { file: file.into(), line, reason };
-    let text = read(manifest_file).map_err(|reason| refuse(manifest_file, None, reason))?;
-    let manifest = match serde_json::from_str::<Manifest>(&text) {
-        Ok(manifest) => manifest,
-        Err(error) if text.contains("\"rules\"") => {
-            return Err(refuse(manifest_file, Some(error.line() as u64), error.to_string()));
-        }
-        // What is wrong with a pack of data, the reader of data says.
-        Err(_) => return Ok(None),
-    };
+    let Some(manifest) = manifest(folder)? else { return Ok(None) };
     let Some(file) = manifest.rules else { return Ok(None) };
     let is_below = Path::new(&file)
         .components()
         .all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir));
     if !is_below {
         let reason = format!("\"rules\" must name a file in the pack's folder, not {file:?}");
-        return Err(refuse(manifest_file, None, reason));
+        return Err(refuse(manifest::FILE, None, reason));
     }
     let source = read(&file).map_err(|reason| refuse(&file, None, reason))?;
     // Without it, exceptions name lines of the bundle.
@@ -63,12 +64,10 @@ pub fn read(folder: &Path) -> Result<Option<Bundle>, PackError> {
 
 /// The files that a change of the rules in this folder changes.
 pub fn files(folder: &Path) -> Vec<PathBuf> {
-    let manifest = folder.join("pack.json");
-    let text = std::fs::read_to_string(&manifest).unwrap_or_default();
-    let rules = serde_json::from_str::<Manifest>(&text).ok().and_then(|manifest| manifest.rules);
+    let rules = manifest(folder).ok().flatten().and_then(|manifest| manifest.rules);
     let rules = rules.into_iter().flat_map(|file| [folder.join(&file), folder.join(file + ".map")]);
     let rule_sets = rulesets::paths(folder).unwrap_or_default();
-    std::iter::once(manifest).chain(rules).chain(rule_sets).collect()
+    std::iter::once(folder.join(manifest::FILE)).chain(rules).chain(rule_sets).collect()
 }
 
 /// The bundle as the log keeps it.
