@@ -1,19 +1,21 @@
 //! Players that a node brings itself (`BOTS`): for whoever would else wait alone, on a laptop or at night.
 //!
 //! A bot is a client like any other: it comes over the node's own port, and the log knows nothing of it. Only who waits
-//! at this node is helped from here, so nodes don't send several bots to one player. Two bots never meet, since one
-//! queues only while a person waits.
+//! at this node is helped from here, so nodes don't send several bots to one player. A bot joins the queue of that
+//! player, and stays there only while they wait.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use rand::Rng as _;
 use serde_json::{Value as Json, json};
-use serverv2_machine::{PackRef, WallTime};
+use serverv2_machine::{RuleSetChoice, RuleSetId, SessionKey, TicketView, WallTime, WhyWaits};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
+use crate::battle::team::{self, gate};
 use crate::client::{ClientError, Socket, list, rest, strongest};
 use crate::events::{Event, Push};
 use crate::rest::App;
@@ -21,8 +23,8 @@ use crate::system::random;
 
 /// How often the queue is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Who was to be helped may have gone: a bot does not wait longer.
-const QUEUE_PATIENCE: Duration = Duration::from_secs(5);
+/// Pause after a bot has failed to queue, before the next one is sent to that queue.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 /// How long a bot thinks, milliseconds.
 const THINKS_MS: std::ops::Range<u64> = 400..1_500;
 /// Out of a hundred choices, those that are the strongest ones.
@@ -50,6 +52,8 @@ struct Bots {
     /// Where this node is reached from here.
     url: String,
     idle: Mutex<Idle>,
+    /// The queues in which a bot of this node waits: at most one for each bot.
+    helping: Mutex<BTreeSet<Option<RuleSetId>>>,
 }
 
 /// Begins to help those who wait; ends with the node.
@@ -60,69 +64,114 @@ pub(crate) fn keep(app: &Arc<App>, url: String) {
     }
     info!(bots = unmade, after = ?app.settings.pages.bots_after, "bots come to whoever waits alone");
     let idle = Mutex::new(Idle { accounts: Vec::new(), unmade });
-    let bots = Arc::new(Bots { app: Arc::downgrade(app), url, idle });
+    let bots = Arc::new(Bots { app: Arc::downgrade(app), url, idle, helping: Mutex::default() });
     tokio::spawn(async move {
         while let Some(app) = bots.app.upgrade() {
-            if let Some(team) = waits_alone(&app) {
-                drop(app);
-                bots.clone().help(&team).await;
+            let lonely = waits_alone(&app, &bots.helping.lock());
+            drop(app);
+            if let Some(lonely) = lonely
+                && let Some(account) = bots.take().await
+            {
+                bots.helping.lock().insert(lonely.line.clone());
+                tokio::spawn(bots.clone().help(account, lonely));
             } else {
-                drop(app);
                 sleep(LOOK_EVERY).await;
             }
         }
     });
 }
 
-/// The team of the one who has waited long enough at this node, if nobody else is there for him: a bot brings the same,
-/// which whatever pack is active knows.
-fn waits_alone(app: &App) -> Option<Json> {
+/// A player who waits alone in their queue.
+struct Lonely {
+    session: SessionKey,
+    /// Identifies the ticket.
+    place: u64,
+    /// The queue; `None` while the cluster has one for all.
+    line: Option<RuleSetId>,
+    /// What their client asked for.
+    choice: RuleSetChoice,
+    /// As the log keeps it.
+    team: Arc<str>,
+}
+
+/// The player who has waited longest at this node, if that is long enough, nobody else is there for them, and no bot is on
+/// its way to their queue.
+fn waits_alone(app: &App, helping: &BTreeSet<Option<RuleSetId>>) -> Option<Lonely> {
     let after = u64::try_from(app.settings.pages.bots_after.as_millis()).unwrap_or(u64::MAX);
     let (me, now) = (app.cluster.node(), WallTime(random::wall_ms()));
-    let team = app.cluster.read(|machine, _| {
-        // The oldest one that could be paired: were there two, they would be.
+    let found = app.cluster.read(|machine, records| {
+        let line = |ticket: &TicketView<'_>| ticket.line.map(|(line, _)| line.rule_set.clone());
+        let is_alone = |session| {
+            let why = machine.wait_of(records, session).map(|wait| wait.why);
+            matches!(why, None | Some(WhyWaits::Alone | WhyWaits::NobodyAllowed))
+        };
         let ticket = machine.queue().find(|ticket| {
-            !ticket.suspended
+            now.0.saturating_sub(ticket.wall.0) >= after
+                && !ticket.suspended
                 && machine.live_seat_of(ticket.session).is_none()
                 && machine.session(ticket.session).is_some_and(|held| held.node == me)
+                && !helping.contains(&line(ticket))
+                && is_alone(ticket.session)
         })?;
-        let has_own_rules = machine.active_pack().is_some_and(PackRef::is_stored);
-        (now.0.saturating_sub(ticket.wall.0) >= after).then(|| (ticket.team.clone(), has_own_rules))
+        Some(Lonely {
+            session: ticket.session.clone(),
+            place: ticket.place,
+            line: line(&ticket),
+            choice: machine.choice_of(ticket.session),
+            team: ticket.team.clone(),
+        })
     });
-    let (team, has_own_rules) = team.value?;
-    let mut team: Json = serde_json::from_str(&team).ok()?;
-    if has_own_rules {
-        return Some(json!({ "team": team }));
+    found.value
+}
+
+impl Lonely {
+    /// What a bot queues with: the same team, asked for in the same way, so that it passes the same checks.
+    fn payload(&self, bot: &Account) -> Json {
+        let mut team = gate::stored_team(&self.team);
+        if team::is_pet_list(&team) {
+            let ids = team.as_array_mut().into_iter().flatten().filter_map(|pet| pet.get_mut("id"));
+            ids.for_each(|id| *id = json!(random::nano_id()));
+        }
+        let schema = json!({"id": bot.id, "name": bot.name, "team": team});
+        match self.choice {
+            RuleSetChoice::Legacy => schema,
+            _ => json!({"playerSchema": schema, "ruleSetId": self.line}),
+        }
     }
-    // The pets' ids are the other player's.
-    for pet in team["team"].as_array_mut().into_iter().flatten() {
-        pet.as_object_mut().map(|pet| pet.remove("id"));
-    }
-    Some(team)
 }
 
 impl Bots {
-    /// Sends a bot, and waits until it is paired, or has given up.
-    async fn help(self: Arc<Self>, team: &Json) {
-        let Some(account) = self.take().await else {
-            return sleep(LOOK_EVERY).await;
+    /// Queues a bot, and lets it play if it is paired.
+    async fn help(self: Arc<Self>, account: Account, lonely: Lonely) {
+        let paired = self.queue(&account, &lonely).await;
+        if let Err(error) = &paired {
+            debug!(%error, player.id = account.id, "a bot could not come");
+            sleep(RETRY_PAUSE).await;
+        }
+        self.helping.lock().remove(&lonely.line);
+        if let Ok(Some(socket)) = paired
+            && let Err(error) = play(socket, &account.id).await
+        {
+            debug!(%error, player.id = account.id, "a bot's battle was cut short");
+        }
+        self.idle.lock().accounts.push(account);
+    }
+
+    /// Returns when this player's ticket has left its queue.
+    async fn gone(&self, lonely: &Lonely) {
+        let waits = |app: Arc<App>| {
+            let found = app.cluster.read(|machine, _| {
+                machine.ticket(&lonely.session).is_some_and(|ticket| {
+                    let line = ticket.line.map(|(line, _)| &line.rule_set);
+                    ticket.place == lonely.place
+                        && !ticket.suspended
+                        && line == lonely.line.as_ref()
+                })
+            });
+            found.value
         };
-        match self.queue(&account, team).await {
-            Ok(Some(socket)) => {
-                let this = self.clone();
-                tokio::spawn(async move {
-                    if let Err(error) = play(socket, &account.id).await {
-                        debug!(%error, player.id = account.id, "a bot's battle was cut short");
-                    }
-                    this.idle.lock().accounts.push(account);
-                });
-            }
-            Ok(None) => self.idle.lock().accounts.push(account),
-            Err(error) => {
-                debug!(%error, player.id = account.id, "a bot could not come");
-                self.idle.lock().accounts.push(account);
-                sleep(QUEUE_PATIENCE).await;
-            }
+        while self.app.upgrade().is_some_and(waits) {
+            sleep(LOOK_EVERY).await;
         }
     }
 
@@ -161,16 +210,20 @@ impl Bots {
         Ok(Account { id, name, token })
     }
 
-    /// Queues; gives the socket once it is paired.
-    async fn queue(&self, account: &Account, team: &Json) -> Result<Option<Socket>, ClientError> {
-        let Account { id, name, token } = account;
+    /// Queues for as long as the player waits: where ratings count, it may take until both accept each other. Gives the
+    /// socket once it is paired.
+    async fn queue(
+        &self,
+        account: &Account,
+        lonely: &Lonely,
+    ) -> Result<Option<Socket>, ClientError> {
+        let Account { id, token, .. } = account;
         let session = random::nano_id().to_string();
         let mut socket = Socket::connect(&self.url, (id, &session), token.as_deref()).await?;
-        let mut team = team.clone();
-        (team["id"], team["name"]) = (json!(id), json!(name));
-        socket.ask(Event::JoinMatchmaking.name(), Some(&team)).await?;
-        if let Ok(paired) = timeout(QUEUE_PATIENCE, paired(&mut socket)).await {
-            return paired.map(|()| Some(socket));
+        socket.ask(Event::JoinMatchmaking.name(), Some(&lonely.payload(account))).await?;
+        tokio::select! {
+            paired = paired(&mut socket) => return paired.map(|()| Some(socket)),
+            () = self.gone(lonely) => {}
         }
         socket.ask(Event::CancelMatchmaking.name(), None).await?;
         // A match from before that was told before the answer.
@@ -182,8 +235,12 @@ impl Bots {
 }
 
 async fn paired(socket: &mut Socket) -> Result<(), ClientError> {
-    while socket.event().await?.0 != Push::MatchSuccess.name() {}
-    Ok(())
+    while let Some((event, _)) = socket.next_event().await {
+        if event == Push::MatchSuccess.name() {
+            return Ok(());
+        }
+    }
+    Err(ClientError { doing: "wait for a match", reason: "the connection was lost".to_owned() })
 }
 
 /// Plays until the room is closed, or the connection is.

@@ -244,11 +244,13 @@ pub(crate) enum Push {
     PrivateRoomEvent,
     /// The client has nearly sent too much.
     RateLimitWarning,
+    /// A team that was accepted before is refused by a newly activated pack.
+    MatchmakingError,
 }
 
 impl Push {
     /// All of them.
-    pub(crate) const ALL: [Self; 12] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Ping,
         Self::UpdateState,
         Self::MatchSuccess,
@@ -261,6 +263,7 @@ impl Push {
         Self::OpponentReconnected,
         Self::PrivateRoomEvent,
         Self::RateLimitWarning,
+        Self::MatchmakingError,
     ];
 
     /// Its name on the wire.
@@ -278,19 +281,19 @@ impl Push {
             Self::OpponentReconnected => "opponentReconnected",
             Self::PrivateRoomEvent => "privateRoomEvent",
             Self::RateLimitWarning => "rateLimitWarning",
+            Self::MatchmakingError => "matchmakingError",
         }
     }
 }
 
 /// Names that mean something to clients already, beside those in use here.
-const RESERVED: [&str; 13] = [
+const RESERVED: [&str; 12] = [
     // The existing server's, which are not in use here.
     "getBattleHistory",
     "timerEvent",
     "timerEventBatch",
     "battleEventBatch",
     "privateRoomPeerSignal",
-    "matchmakingError",
     // Socket.IO's.
     "connect",
     "connect_error",

@@ -20,11 +20,13 @@ pub(crate) mod inbox;
 mod matchmaking;
 pub(crate) mod parties;
 mod polled;
+mod recheck;
 mod revoked;
 mod settings;
 mod spectators;
 mod staged;
 mod state;
+mod teams;
 mod timekeeper;
 mod transport;
 mod upgrade;
@@ -36,7 +38,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::middleware::{from_fn_with_state, map_request};
 use parking_lot::Mutex;
-use serverv2_machine::{Command, KeyScope, PackRef, Reply, ScopedKey};
+use serverv2_machine::{Command, KeyScope, Reply, ScopedKey};
 use serverv2_raft::{Cluster, EffectFeed, ProposeError, seldom};
 use socketioxide::{ParserConfig, SocketIo, TransportType};
 use tokio::sync::{Semaphore, oneshot, watch};
@@ -131,6 +133,8 @@ struct Asked {
     socket: Arc<LocalSocket>,
     /// The event's payload, if it has one.
     payload: Option<serde_json::Value>,
+    /// See [`Arguments::whole_team`].
+    whole_team: Option<serde_json::Value>,
     /// The client's own id of this request.
     key: Option<ScopedKey>,
     /// Until when it must be committed.
@@ -201,7 +205,7 @@ impl Gateway {
         let places = Arc::new(Semaphore::new(settings.sockets_max));
         let of_events = settings.rates_of_events.clone();
         let gates = Arc::new(Gates::new(settings.player_rate, settings.address_rate, of_events));
-        Ok(Arc::new(Self {
+        let gateway = Arc::new(Self {
             cluster: cluster.clone(),
             host,
             sessions,
@@ -225,7 +229,9 @@ impl Gateway {
             former,
             galleries,
             announcer: OnceLock::new(),
-        }))
+        });
+        tokio::spawn(recheck::run(Arc::downgrade(&gateway), gateway.delivered.clone()));
+        Ok(gateway)
     }
 
     /// By whom browsers' signals reach other nodes. Said once.
@@ -300,11 +306,13 @@ impl Gateway {
         let (arguments, deadline) = (arguments(event, inbound.text()), inbound.deadline());
         let (responder, answered) = Responder::new(socket.clone(), event, inbound.ack);
         match arguments {
-            Ok(Arguments { payload, key }) => {
+            Ok(Arguments { payload, whole_team, key }) => {
                 let scope = KeyScope::Player(socket.session.player);
                 let key = key.map(|key| ScopedKey { scope, key });
                 let socket = socket.clone();
-                self.serve(Asked { socket, payload, key, deadline, responder, answered }).await;
+                let asked =
+                    Asked { socket, payload, whole_team, key, deadline, responder, answered };
+                self.serve(asked).await;
             }
             Err(bad) => responder.refuse(bad_arguments(event, bad)),
         }
@@ -418,13 +426,6 @@ impl Gateway {
     /// What this node knows to have been answered under a client's own request id.
     fn first_answer(&self, key: &ScopedKey) -> Option<Reply> {
         self.cluster.read(|machine, _| machine.answered_key(key).cloned()).value
-    }
-
-    /// The engine with which new battles are played.
-    fn active_engine(&self) -> Option<Arc<dyn crate::battle::engine::BattleEngine>> {
-        let pack: Option<PackRef> =
-            self.cluster.read(|machine, _| machine.active_pack().cloned()).value;
-        pack.and_then(|pack| self.engines.get(&pack))
     }
 }
 

@@ -18,6 +18,7 @@ const EVENTS: &[&str] = &[
     "startAnimation",
     "endAnimation",
     "matchSuccess",
+    "matchmakingError",
     "battleEvent",
     "battleReconnect",
     "roomClosed",

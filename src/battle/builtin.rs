@@ -33,8 +33,9 @@ use super::engine::{
     Progress, Selection, SetupError, Sink, TrueEnd, Verdict, Viewer, Visible,
 };
 use super::pack::Pack;
-use super::rulesets::{Complaint, RuleSet, RuleSets};
-use super::team::{self, Team};
+use super::rulesets::RuleSets;
+use super::team;
+use super::team::gate::TeamFormat;
 use super::view::{BattleView, MarkView, Phase, Status, View};
 
 /// Makes battles of the built-in rules and one pack.
@@ -53,6 +54,12 @@ impl BuiltinEngine {
     /// What battles of this engine are pinned to.
     pub fn reference(&self) -> &PackRef {
         &self.reference
+    }
+
+    /// Whether every species, skill, ability and emblem that a normalized team names exists in the pack.
+    #[cfg(test)]
+    pub(crate) fn knows_team(&self, team: &str) -> bool {
+        serde_json::from_str(team).is_ok_and(|team| self.pack.knows(&team))
     }
 
     fn side(
@@ -81,17 +88,12 @@ impl BuiltinEngine {
 }
 
 impl BattleEngine for BuiltinEngine {
-    fn knows_team(&self, team: &str) -> bool {
-        serde_json::from_str::<Team>(team).is_ok_and(|team| self.pack.knows(&team))
+    fn team_format(&self) -> TeamFormat<'_> {
+        TeamFormat::Builtin(&self.pack)
     }
 
     fn rule_sets(&self) -> &RuleSets {
         self.pack.rule_sets()
-    }
-
-    fn complaints(&self, rule_set: &RuleSet, team: &str) -> Vec<Complaint> {
-        let team = serde_json::from_str::<Team>(team);
-        team.map_or_else(|_| Vec::new(), |team| rule_set.complaints(&team, Some(&self.pack)))
     }
 
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError> {

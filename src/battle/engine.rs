@@ -19,8 +19,9 @@ use serverv2_machine::{
 use utoipa::ToSchema;
 
 use super::message::Message;
-use super::rulesets::{Complaint, RuleSet, RuleSets};
+use super::rulesets::{RuleSet, RuleSets};
 use super::schema::NanoIdText;
+use super::team::gate::TeamFormat;
 use super::view::View;
 
 /// When a call happens and which random stream it uses.
@@ -274,19 +275,16 @@ pub struct SetupError(pub String);
 
 /// Makes battles of one pack.
 pub trait BattleEngine: Send + Sync {
-    /// Whether every species, skill, ability and emblem a team names exists in the pack.
-    fn knows_team(&self, team: &str) -> bool;
+    /// What its teams look like.
+    fn team_format(&self) -> TeamFormat<'_>;
 
-    /// What is wrong with a team of other things than pets, by a studio's own rules.
-    fn check_own_team(&self, _team: &Json) -> Result<(), String> {
+    /// What is wrong with a team by a studio's own rules. Blocks until they have answered.
+    fn check_own_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
         Ok(())
     }
 
     /// Under which conditions players meet.
     fn rule_sets(&self) -> &RuleSets;
-
-    /// All that is wrong with a normalized team by one of these rule sets, the first thing first.
-    fn complaints(&self, rule_set: &RuleSet, team: &str) -> Vec<Complaint>;
 
     /// A battle in state `Unstarted`. Team texts were normalized before they were proposed.
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError>;

@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
 use serde_json::{Value as Json, json};
-use serverv2_machine::{Clocks, Line, Pairing, Window};
+use serverv2_machine::{Clocks, Line, Pairing, RuleSetChoice, RuleSetId, Window};
 
 pub use self::folder::{Files, RULE_SETS_MAX, paths, read};
 use self::settings::Settings;
@@ -30,7 +30,8 @@ const STANDARD: &str = "standard";
 static BUILT_IN: LazyLock<[Arc<RuleSet>; 2]> = LazyLock::new(|| {
     [include_str!("rulesets/casual.toml"), include_str!("rulesets/competitive.toml")].map(|text| {
         let said = file::read(text).map_err(|wrong| wrong.reason);
-        Arc::new(said.expect("a test reads the built-in rule sets").rule_set)
+        let rule_set = said.expect("a test reads the built-in rule sets").rule_set;
+        Arc::new(RuleSet { is_built_in: true, ..rule_set })
     })
 });
 
@@ -50,6 +51,8 @@ pub struct RuleSet {
     line: Line,
     clocks: Clocks,
     team: TeamRules,
+    has_team_rules: bool,
+    is_built_in: bool,
     settings: Settings,
 }
 
@@ -72,6 +75,16 @@ impl RuleSet {
     /// What a studio's rules receive of it: its id and the table `[settings]`.
     pub fn for_rules(&self) -> Json {
         json!({"id": self.id(), "settings": self.settings.0})
+    }
+
+    /// Whether its file has a table `[team]`.
+    pub fn has_team_rules(&self) -> bool {
+        self.has_team_rules
+    }
+
+    /// Whether it comes with the server, and not with a pack.
+    pub fn is_built_in(&self) -> bool {
+        self.is_built_in
     }
 
     /// Which ratings meet, if players are paired by rating.
@@ -150,6 +163,25 @@ impl RuleSets {
     /// The rule set that a client means. One that names none, or none of these, gets the default.
     pub fn of(&self, id: Option<&str>) -> &RuleSet {
         id.and_then(|id| self.get(id)).unwrap_or(&self.default)
+    }
+
+    /// What a client asks for with this `ruleSetId`. `is_wrapped`: its payload is that of clients with rule sets.
+    pub fn choice(&self, id: Option<&str>, is_wrapped: bool) -> RuleSetChoice {
+        match id.and_then(|id| self.get(id)) {
+            Some(named) => RuleSetChoice::Named(named.line.rule_set.clone()),
+            None if id.is_none() && !is_wrapped => RuleSetChoice::Legacy,
+            None => RuleSetChoice::Default,
+        }
+    }
+
+    /// The rule set that a choice means in this pack, or the id that the pack lacks.
+    pub fn chosen(&self, choice: &RuleSetChoice) -> Result<&Arc<RuleSet>, RuleSetId> {
+        match choice {
+            RuleSetChoice::Legacy | RuleSetChoice::Default => Ok(&self.default),
+            RuleSetChoice::Named(id) => {
+                self.all.iter().find(|it| it.line.rule_set == *id).ok_or_else(|| id.clone())
+            }
+        }
     }
 
     /// The rule set with this id.

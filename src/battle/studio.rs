@@ -11,15 +11,15 @@ pub mod pack;
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
+use serde_json::Value as Json;
 use serde_json::value::to_raw_value;
-use serde_json::{Value as Json, json};
-use serverv2_machine::{BattleSetup, Digest, NanoId, PackRef};
+use serverv2_machine::{BattleSetup, Digest, PackRef};
 use serverv2_rules::{Bundle, ENGINE, Fault, Launch, Limits, Moment, Order, Pool};
 
 use self::battle::StudioBattle;
 use super::engine::{Battle, BattleEngine, SetupError};
-use super::rulesets::{Complaint, RuleSet, RuleSets};
-use super::team;
+use super::rulesets::{RuleSet, RuleSets};
+use super::team::gate::{Samples, TeamFormat};
 
 /// The argument by which this program becomes an interpreter of rules.
 pub const RUNNER: &str = "rules-runner";
@@ -43,6 +43,7 @@ pub struct StudioEngine {
     pool: Arc<Pool>,
     reference: PackRef,
     rule_sets: RuleSets,
+    samples: Samples,
 }
 
 impl StudioEngine {
@@ -55,7 +56,8 @@ impl StudioEngine {
             RuleSets::default()
         });
         let pool = Pool::new(launch(), bundle, Limits::default())?;
-        Ok(Self { pool, reference, rule_sets })
+        let samples = Samples::of(&pool.about().teams);
+        Ok(Self { pool, reference, rule_sets, samples })
     }
 
     /// What battles of this engine are pinned to.
@@ -92,12 +94,12 @@ pub fn described(fault: &Fault, bundle: &Bundle) -> String {
 }
 
 impl BattleEngine for StudioEngine {
-    /// It was checked by [`Self::check_own_team`].
-    fn knows_team(&self, _team: &str) -> bool {
-        true
+    fn team_format(&self) -> TeamFormat<'_> {
+        let has_battle_wire = self.pool.about().wire == "battle";
+        TeamFormat::Studio { has_battle_wire, samples: self.samples }
     }
 
-    fn check_own_team(&self, team: &Json) -> Result<(), String> {
+    fn check_own_team(&self, team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
         let team = to_raw_value(team).map_err(|error| error.to_string())?;
         let (seed, now) = ("0".repeat(32), 0);
         let moment = Moment { seed: &seed, now, views: &[], state: false, check: false };
@@ -112,14 +114,6 @@ impl BattleEngine for StudioEngine {
 
     fn rule_sets(&self) -> &RuleSets {
         &self.rule_sets
-    }
-
-    /// Of a team of pets, such as existing clients send. Of any other the rules alone know what is right.
-    fn complaints(&self, rule_set: &RuleSet, team: &str) -> Vec<Complaint> {
-        let pets: Json = serde_json::from_str(team).unwrap_or_default();
-        let payload = json!({"name": "team", "team": pets});
-        let team = team::read(Some(&payload), &mut || NanoId::from_entropy(&[0; 32]));
-        team.map_or_else(|_| Vec::new(), |team| rule_set.complaints(&team, None))
     }
 
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError> {

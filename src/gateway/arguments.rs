@@ -3,12 +3,15 @@
 //! Events whose payload is a strict object are small or refused unread. A team is not: it may carry
 //! whatever its client keeps beside it, which is dropped without a word (contract 5.1), up to the
 //! limit of a message (10.1). So its keys are picked while it is read, and only what is kept costs
-//! memory. Of what is kept, nesting deeper than 128 is refused by the decoder.
+//! memory. Of what is kept, nesting deeper than 128 is refused by the decoder. A studio's rules may know more keys, so the
+//! team alone is also read as it was sent, if it is small enough.
 
 use std::cell::Cell;
 use std::fmt;
 
+use serde::Deserialize;
 use serde::de::{DeserializeSeed, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
+use serde_json::value::RawValue;
 use serde_json::{Map, Number, Value as Json};
 use serverv2_machine::ClientKey;
 
@@ -27,6 +30,8 @@ const REQUEST_ID: &str = "requestId";
 pub(crate) struct Arguments {
     /// The payload, if it has one.
     pub(crate) payload: Option<Json>,
+    /// The team of `joinMatchmaking` with all its keys; `None` if it is too large or too deep with them.
+    pub(crate) whole_team: Option<Json>,
     /// The client's own id of this request (contract 3.3, *New in our server*).
     pub(crate) key: Option<ClientKey>,
 }
@@ -63,7 +68,34 @@ pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArgume
             Some(id.as_str().and_then(|id| id.parse().ok()).ok_or(BadArguments::BadRequestId)?)
         }
     };
-    Ok(Arguments { payload, key })
+    let is_join = event == Event::JoinMatchmaking;
+    let whole_team = is_join.then(|| whole_team(&text::mended(text))).flatten();
+    Ok(Arguments { payload, whole_team, key })
+}
+
+/// What stands under `team`, or the whole payload if nothing does.
+fn whole_team(text: &str) -> Option<Json> {
+    #[derive(Default, Deserialize)]
+    struct Keys<'a> {
+        #[serde(default, borrow, rename = "playerSchema", deserialize_with = "present")]
+        schema: Option<&'a RawValue>,
+        #[serde(default, borrow, deserialize_with = "present")]
+        team: Option<&'a RawValue>,
+    }
+    /// Takes `null` for a value, too.
+    fn present<'de, D: Deserializer<'de>>(value: D) -> Result<Option<&'de RawValue>, D::Error> {
+        <&RawValue>::deserialize(value).map(Some)
+    }
+    fn keys(value: &RawValue) -> Option<Keys<'_>> {
+        let is_object = value.get().starts_with('{');
+        if is_object { serde_json::from_str(value.get()).ok() } else { Some(Keys::default()) }
+    }
+    // `picked` has bounded the number of arguments.
+    let all: Vec<&RawValue> = serde_json::from_str(text).ok()?;
+    let Some(&payload) = all.get(1) else { return Some(Json::Null) };
+    let schema = keys(payload)?.schema.unwrap_or(payload);
+    let team = keys(schema)?.team.unwrap_or(schema).get();
+    (team.len() <= EVENT_BYTES_MAX).then(|| serde_json::from_str(team).ok())?
 }
 
 /// All arguments, without the keys that no team has.
@@ -224,6 +256,21 @@ mod tests {
         }
         let beside = taken(Event::JoinMatchmaking, &[r#"{"name":"A","notes":"\u0000"}"#]);
         assert_eq!(beside.unwrap().payload, Some(json!({"name": "A"})));
+    }
+
+    #[test]
+    fn the_team_is_also_read_with_the_keys_that_only_a_studio_knows() {
+        let whole = |payload: &str| taken(Event::JoinMatchmaking, &[payload]).unwrap().whole_team;
+        for payload in [
+            r#"{"power": 3}"#,
+            r#"{"team": {"power": 3}, "notes": 1}"#,
+            r#"{"playerSchema": {"team": {"power": 3}}, "ruleSetId": "cup"}"#,
+        ] {
+            assert_eq!(whole(payload), Some(json!({"power": 3})), "{payload}");
+        }
+        assert_eq!(whole(r#"{"team": null}"#), Some(Json::Null));
+        assert_eq!(whole("[1, 2]"), Some(json!([1, 2])));
+        assert_eq!(whole(&json!({"team": {"x": "x".repeat(EVENT_BYTES_MAX)}}).to_string()), None);
     }
 
     #[test]

@@ -112,6 +112,7 @@ fn told(push: Push) -> Option<Value> {
         Push::OpponentDisconnected => Some(of::<OpponentDisconnected>()),
         Push::OpponentReconnected => Some(of::<OpponentReconnected>()),
         Push::RateLimitWarning => Some(of::<RateLimitWarning>()),
+        Push::MatchmakingError => Some(error(&[Event::JoinMatchmaking.error_code()])),
         Push::PrivateRoomEvent => Some(of::<PartyEvent<'static>>()),
     }
 }
@@ -183,15 +184,7 @@ impl Parts {
         let Some(data) = data else { return };
         let codes: Vec<_> =
             std::iter::once(event.error_code()).chain(codes.iter().copied()).collect();
-        let error = json!({
-            "type": "object",
-            "required": ["status", "code", "details"],
-            "properties": {
-                "status": {"const": "ERROR"},
-                "code": {"enum": codes, "description": "What failed."},
-                "details": {"type": "string", "description": "Why it failed."},
-            },
-        });
+        let error = error(&codes);
         let summary = format!("The answer to `{name}`, or why there is none.");
         let mut success = success(Some(&data));
         if event == Event::LeaveSpectateBattle {
@@ -250,6 +243,18 @@ fn success(data: Option<&Value>) -> Value {
         "type": "object",
         "required": ["status"],
         "properties": {"status": {"const": "SUCCESS"}, "data": data},
+    })
+}
+
+fn error(codes: &[&str]) -> Value {
+    json!({
+        "type": "object",
+        "required": ["status", "code", "details"],
+        "properties": {
+            "status": {"const": "ERROR"},
+            "code": {"enum": codes, "description": "What failed."},
+            "details": {"type": "string", "description": "Why it failed."},
+        },
     })
 }
 

@@ -7,6 +7,7 @@
 
 mod parties;
 mod reconcile;
+mod tickets;
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -242,6 +243,9 @@ impl Dispatcher {
                 self.reports.erased(*player);
             }
             Effect::TicketAdded { .. } | Effect::TicketRemoved { .. } => {}
+            Effect::TicketRechecked { session, refusal } => {
+                refusal.iter().for_each(|reason| self.tell_refused(session, reason));
+            }
             Effect::PartyChanged(changed) => self.tell_party(changed),
             Effect::SeatLost { room, player, opponent, grace_ms, .. } => {
                 self.tell_presence(opponent, *room, *player, Some(*grace_ms));

@@ -15,16 +15,18 @@ use serde::Deserialize;
 use serde_json::{Value as Json, json};
 use serverv2_machine::{
     ChangeParty, Command, InParty, JoinParty, OpenParty, Party, PartyChange, PartyCode,
-    PartyRefusal, PlayerId, Rejection, Reply, SessionKey, StartParty,
+    PartyRefusal, PlayerId, Rejection, Reply, SessionKey,
 };
 use serverv2_raft::ProposeError;
 use tokio::time::timeout;
 
 use self::config::Wanted;
 use self::refusals::refusal;
+pub(super) use self::teams::purpose;
 use super::{ANSWER_TIMEOUT, Asked, Gateway};
 use crate::announce::{Announcement, To};
 use crate::auth::passwords;
+use crate::battle::team::gate::Purpose;
 use crate::events::{Event, Push};
 use crate::sockets::parties::{PartyEvent, PartyInfo, SessionInfo, battle_mode};
 use crate::sockets::socket::{LocalSocket, Responder};
@@ -47,14 +49,22 @@ impl Gateway {
     }
 
     async fn change_party(&self, asked: Asked) {
+        let active_pack = || self.cluster.read(|machine, _| machine.active_pack().cloned()).value;
         for _ in 0..TRIES {
-            let event = asked.responder.event();
-            let command = match self.party_command(event, &asked) {
+            let (event, pack) = (asked.responder.event(), active_pack());
+            let command = match self.party_command(event, &asked).await {
                 Ok(command) => command,
                 Err(refusal) => return self.refuse(asked, refusal).await,
             };
             match self.commit_told(&asked, command).await {
-                Ok(reply) => return self.answer_party(asked.responder, &reply),
+                Ok(reply) => {
+                    self.answer_party(asked.responder, &reply);
+                    // The recheck after an activation may have come before this change.
+                    if pack != active_pack() {
+                        self.recheck_player(&asked.socket.session).await;
+                    }
+                    return;
+                }
                 // Checked by other rules than are in force by now: once more.
                 Err(ProposeError::Rejected(Rejection::Party(PartyRefusal::OtherRules))) => {}
                 Err(ProposeError::Rejected(rejection)) => {
@@ -68,26 +78,31 @@ impl Gateway {
     }
 
     /// What is to be proposed, or why it makes no sense.
-    fn party_command(&self, event: Event, asked: &Asked) -> Result<Command, Refusal> {
+    async fn party_command(&self, event: Event, asked: &Asked) -> Result<Command, Refusal> {
         let (socket, payload) = (&asked.socket, asked.payload());
         let session = socket.session.clone();
         let change = match event {
             Event::CreatePrivateRoom => {
                 let wanted = Wanted::read(payload.get("config").unwrap_or(payload))?;
-                let config = wanted.config(None, &self.codes, |id| self.rule_set(id))?;
+                let config = wanted.config(None, &self.codes, self.rule_set_finder().await)?;
                 return Ok(OpenParty { session, config }.into());
             }
             Event::JoinPrivateRoom | Event::JoinPrivateRoomAsSpectator => {
                 return self.join_party(event, socket, payload);
             }
-            Event::StartPrivateRoomBattle => return self.start_party(event, socket, payload),
+            Event::StartPrivateRoomBattle => {
+                let party = self.own_party(event, &session)?;
+                return self.start_party(&party, &session, &payload["hostTeam"]).await;
+            }
             Event::LeavePrivateRoom => PartyChange::Leave,
             Event::TogglePrivateRoomReady => {
                 let party = self.own_party(event, &session)?;
                 let rule_set = party.config.rule_set.clone();
                 let team = match payload.get("team") {
                     None | Some(Json::Null) => None,
-                    Some(pets) => Some(self.party_team(&party, &session, pets, true)?),
+                    Some(pets) => {
+                        Some(self.party_team(&party, &session, pets, purpose(&party)).await?)
+                    }
                 };
                 PartyChange::GetReady { team, rule_set }
             }
@@ -95,20 +110,22 @@ impl Gateway {
             Event::SwitchToPlayer => {
                 let party = self.own_party(event, &session)?;
                 let pets = payload.get("team").unwrap_or(&Json::Null);
-                PartyChange::Play { team: self.party_team(&party, &session, pets, false)? }
+                PartyChange::Play {
+                    team: self.party_team(&party, &session, pets, Purpose::Seat).await?,
+                }
             }
             Event::UpdatePrivateRoomRuleSet => {
                 let id =
                     payload.get("ruleSetId").and_then(Json::as_str).filter(|id| !id.is_empty());
                 let id = id.ok_or_else(refusals::no_rule_set)?;
-                PartyChange::SetRules { rule_set: self.rule_set(id) }
+                PartyChange::SetRules { rule_set: self.rule_set_finder().await(Some(id)) }
             }
             Event::UpdatePrivateRoomConfig => {
                 let party = self.own_party(event, &session)?;
                 let wanted = Wanted::read(payload.get("config").unwrap_or(payload))?;
                 let anew = wanted.names_rules();
                 let before = Some(&party.config);
-                let config = wanted.config(before, &self.codes, |id| self.rule_set(id))?;
+                let config = wanted.config(before, &self.codes, self.rule_set_finder().await)?;
                 PartyChange::Configure { config, anew }
             }
             Event::TransferPrivateRoomHost => PartyChange::HandOver { to: target(event, payload)? },
@@ -151,32 +168,6 @@ impl Gateway {
             watches: event == Event::JoinPrivateRoomAsSpectator,
         };
         Ok(join.into())
-    }
-
-    /// All teams are checked once more: places may have changed hands since.
-    fn start_party(
-        &self,
-        event: Event,
-        socket: &LocalSocket,
-        payload: &Json,
-    ) -> Result<Command, Refusal> {
-        let session = socket.session.clone();
-        let party = self.own_party(event, &session)?;
-        let plays = party.players.iter().any(|member| member.session == session);
-        let mut team = None;
-        if party.host == session.player && party.is_waiting() {
-            if plays {
-                let pets = payload.get("hostTeam").unwrap_or(&Json::Null);
-                team = Some(self.party_team(&party, &session, pets, true)?);
-            }
-            let others = party.players.iter().filter(|member| member.session != session);
-            for team in others.filter_map(|member| member.team.as_deref()) {
-                self.check_party_team(&party, team)?;
-            }
-        }
-        let rule_set = party.config.rule_set.clone();
-        let clocks = self.clocks_of(&rule_set);
-        Ok(StartParty { session, team, rule_set, clocks }.into())
     }
 
     fn own_party(&self, event: Event, session: &SessionKey) -> Result<Arc<Party>, Refusal> {

@@ -42,6 +42,7 @@ pub(super) const BOUNDS: &[(&str, &str)] = &[
     ("CHECKPOINT_BYTES_MAX", "made of battles"),
     ("CHECKPOINTS_BYTES_MAX", "made of battles"),
     ("END_REASON_BYTES_MAX", "made of battles"),
+    ("REFUSAL_BYTES_MAX", "the server's own text"),
     ("FAULT_BYTES_MAX", "the server's own text"),
     ("REPORTS_SWEPT_MAX", "the server's own commands"),
 ];

@@ -34,7 +34,7 @@ pub(super) fn rows() -> Vec<Limit> {
         ("Team, as the battle keeps it", bytes(TEAM_BYTES_MAX), "2.5 KB with six pets", "`Invalid player data: …`"),
         ("Choice", bytes(SELECTION_BYTES_MAX), "105", "`INVALID_SELECTION_DATA`"),
         ("`source` of an animation", bytes(ANIMATION_TEXT_MAX), "21", "no clock stands still for it (`disabled`)"),
-        ("`ruleSetId`", characters(RULE_SET_ID_LEN_MAX), "26", "counts as none: the casual one"),
+        ("`ruleSetId`", characters(RULE_SET_ID_LEN_MAX), "26", "counts as none: the default one"),
         ("`requiredPackLock`, `requiredAssetLock`", bytes(PARTY_LOCK_BYTES_MAX),
             "150 for each pack",
             "`INTERNAL_ERROR` `INPUT_INVALID`"),

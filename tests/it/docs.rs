@@ -140,6 +140,8 @@ async fn all_that_is_said_in_a_battle_is_described() {
     }
     let mut described = document.names("send");
     described.remove("connect_error");
+    // It needs another pack: `tests/js/rules/teams.test.mjs` hears it.
+    described.remove("matchmakingError");
     assert_eq!(heard.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }
 

@@ -117,8 +117,9 @@ export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any
     /** Ends the connection. A battle goes on for another minute. */
     close(): void;
     /**
-     * Queues with a team. What follows is told by `matchSuccess`, and by `choose` when the battle has begun.
-     * @param {Joining<Rules>} given The team; rules without teams need none.
+     * Queues with a team. What follows is told by `matchSuccess`, and by `choose` when the battle has begun; or by
+     * `matchmakingError` if the server changes to a pack that refuses the team.
+     * @param {Joining<Rules>} given The team, and options; rules without teams need none.
      */
     join(...given: Joining<Rules>): Promise<void>;
     /** Leaves the queue. A match that was made before still counts. */

@@ -176,14 +176,15 @@ export class BattleClient {
   }
 
   /**
-   * Queues with a team. What follows is told by `matchSuccess`, and by `choose` when the battle has begun.
-   * @param {Joining<Rules>} given The team; rules without teams need none.
+   * Queues with a team. What follows is told by `matchSuccess`, and by `choose` when the battle has begun; or by
+   * `matchmakingError` if the server changes to a pack that refuses the team.
+   * @param {Joining<Rules>} given The team, and options; rules without teams need none.
    */
   async join(...given) {
     /** @type {any} */
     const team = given[0] ?? null
     // In the built-in game it stands there, beside the player's name.
-    const mine = { ...(isObject(team) && 'team' in team ? team : { team }), id: this.playerId }
+    const mine = { ...(isObject(team) && 'team' in team ? team : { team }), ...given[1], id: this.playerId }
     this.#team = mine
     this.#queued = false
     await this.#enqueue((name, payload) => this.#ask(name, payload, () => this.#team === mine && !this.#queued))
@@ -372,6 +373,10 @@ export class BattleClient {
         this.#queued = this.#leaving = false
         this.#unheard = undefined
         this.#resume(socket)
+        break
+      case 'matchmakingError':
+        this.#team = undefined
+        this.#queued = false
         break
       case 'battleEvent':
         this.#hear(socket, args[0])

@@ -37,8 +37,15 @@ export type TeamOf<Rules> = Rules extends BuiltIn
 /** The server takes what stands under the key `team`, if there is one. */
 type Wrapped<Team> = Team extends { team: unknown } ? { team: Team } : Team
 
+export interface JoinOptions {
+  /** The rule set to queue for; without it, the pack's default. */
+  ruleSetId?: string
+}
+
 /** Rules without teams need none. */
-export type Joining<Rules> = null extends TeamOf<Rules> ? [team?: TeamOf<Rules>] : [team: TeamOf<Rules>]
+export type Joining<Rules> = null extends TeamOf<Rules>
+  ? [team?: TeamOf<Rules>, options?: JoinOptions]
+  : [team: TeamOf<Rules>, options?: JoinOptions]
 
 /** What the server tells in battles by any rules. */
 interface ServerMessages {

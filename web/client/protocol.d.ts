@@ -791,6 +791,14 @@ export interface ServerEvents {
     data?: MatchSuccess
     status: "SUCCESS"
   }) => void
+  /** Another pack was activated, and the player's team or rule set no longer fits. */
+  matchmakingError: (argument: {
+    /** What failed. */
+    code: "VALIDATION_ERROR"
+    /** Why it failed. */
+    details: string
+    status: "ERROR"
+  }) => void
   /** The opponent has lost the connection. */
   opponentDisconnected: (argument: OpponentDisconnected) => void
   /** The opponent is back. */

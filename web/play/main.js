@@ -42,10 +42,21 @@ const seat = new Seat('player', client => {
     // Somebody else may have been faster than the bot.
     if (withBot && data?.opponent.id !== bot) recallBot()
   })
+  client.on('matchmakingError', ({ details }) => {
+    notice = () => refusal(details, details)
+    recallBot()
+    open('lobby')
+    write()
+  })
   client.on('state', ({ status }) => {
     if (status !== 'Ended') open('battle')
   })
 })
+
+/** What the page says when it can't queue. @param {string} details The server's. @param {string} message */
+function refusal(details, message) {
+  return details === 'Failed to validate player data' ? words().otherPack : words().failed(message)
+}
 
 function changeTeam() {
   team = drawTeam()
@@ -91,8 +102,7 @@ async function play(bots) {
       if (bots) bot = await sendBot(words().botName)
     }
   } catch (error) {
-    const unknown = error instanceof BattleError && error.details === 'Failed to validate player data'
-    notice = () => (unknown ? words().otherPack : words().failed(error instanceof Error ? error.message : String(error)))
+    notice = () => refusal(error instanceof BattleError ? error.details : '', error instanceof Error ? error.message : String(error))
     if (connection === 'connecting') connection = ''
     open('lobby')
     write()

@@ -171,7 +171,7 @@ impl Replay {
             [
                 "session-opened" | "session-closed" | "session-ended" | "seat-lost" | "seat-back"
                 | "digest-stated" | "report-closed" | "home-moved" | "room-removed"
-                | "node-counted-out" | "player-proved" | "player-erased",
+                | "node-counted-out" | "player-proved" | "player-erased" | "ticket-rechecked",
                 ..,
             ] => {}
             _ => self.breach(Rule::Understood, index, text),

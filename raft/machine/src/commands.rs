@@ -19,6 +19,7 @@ use crate::state::{Machine, Turn};
 
 mod bans;
 mod battles;
+mod checks;
 mod codes;
 mod erase;
 mod nodes;
@@ -37,6 +38,7 @@ mod tokens;
 
 pub use bans::*;
 pub use battles::*;
+pub use checks::*;
 pub use codes::*;
 pub use erase::*;
 pub use nodes::*;
@@ -106,6 +108,9 @@ table::commands! {
         EndBattleBecause => Done,
         SaveCheckpoint => Done,
         PauseClocks => Done,
+        JoinChecked => Queued,
+        RecheckTicket => Done,
+        StartCheckedParty => InParty,
     }
 }
 

@@ -42,6 +42,13 @@ pub enum Effect {
         /// Whose.
         session: SessionKey,
     },
+    /// A held ticket was checked for the active pack.
+    TicketRechecked {
+        /// Whose.
+        session: SessionKey,
+        /// Why it was removed, for the player; `None`: it stays, perhaps in another line.
+        refusal: Option<Arc<str>>,
+    },
     /// A room exists.
     RoomOpened {
         /// Which.
@@ -198,6 +205,9 @@ impl fmt::Display for Effect {
             }
             Self::TicketAdded { session } => write!(f, "ticket-added {session}"),
             Self::TicketRemoved { session } => write!(f, "ticket-removed {session}"),
+            Self::TicketRechecked { session, refusal } => {
+                write!(f, "ticket-rechecked {session} kept={}", refusal.is_none())
+            }
             Self::RoomOpened { room, setup, home } => write!(
                 f,
                 "room-opened {room} A={} B={} home={home}",

@@ -25,6 +25,7 @@
 //! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): a player's data goes |
 //! | 7 | 0.1.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and cost no clock time |
 //! | 7 | 0.1.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports keep their [`ReportDetails`](crate::ReportDetails) |
+//! | 7 | 0.1.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedParty`](crate::StartCheckedParty); a new pack holds all tickets ([`CHECKS_LEVEL`]) |
 //!
 //! A new command states its level beside its struct (the compiler asks for it), and so does an older one for
 //! a value that it did not have before; whoever would propose it below that level is refused, and does without.
@@ -57,3 +58,6 @@ pub(crate) const ERASING_LEVEL: u32 = 6;
 
 /// From this level on scripted battles have checkpoints and clock pauses, and reports keep the true end reason.
 pub const SCRIPTED_LEVEL: u32 = 7;
+
+/// From this level on a team fights only with the pack that it was checked for.
+pub(crate) const CHECKS_LEVEL: u32 = 7;

@@ -23,7 +23,7 @@
 //! |---|---|
 //! | session | a login context of a player: (player, session id). It exists while it is connected |
 //! | socket | a connection of a session; the newest that is open is its current one |
-//! | ticket | a session's place in the queue; *suspended* while the loss of its node keeps it aside |
+//! | ticket | a session's place in the queue; *suspended* while the loss of its node keeps it aside; *held* until it is checked for a new pack |
 //! | room | two seats, a battle's set-up and its inputs; *live* until an end is recorded |
 //! | seat | one side of a room: A is the older ticket. *Lost* during the grace, *gone* after it |
 //! | bound | said of a seat whose session took the place of a lost one |
@@ -103,7 +103,9 @@ pub use input::{
     PackRef, SetupSeat,
 };
 pub use levels::{FIRST_LEVEL, LATEST_LEVEL, SCRIPTED_LEVEL};
-pub use lines::{Found, Line, May, Pairing, RatingSystem, Terms, Waiter, Waiting, Window};
+pub use lines::{
+    Found, Line, May, Pairing, RatingSystem, RuleSetChoice, Terms, Waiter, Waiting, Window,
+};
 pub use networks::{BadNetwork, Network};
 pub use packs::{PacksView, StoredPack};
 pub use parties::{
@@ -118,7 +120,7 @@ pub use reports::{
     ERASED_NAME, PendingReport, PlayerStats, ReportDetails, ReportEnd, ReportId, ReportMessages,
     ReportResult, ReportRow, ReportStatistics, ReportsView, WhyMissing,
 };
-pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3};
+pub use snapshot::{Snapshot, SnapshotV1, SnapshotV2, SnapshotV3, SnapshotV4};
 pub use state::accounts::RecordsHome;
 pub use state::codes::{CodeLimits, Purpose};
 pub use state::dedup::{Floor, KeyScope, ScopedKey};

@@ -15,6 +15,8 @@ pub const PROPOSAL_BYTES_MAX: usize = 64 * 1024;
 pub const SNAPSHOT_BYTES_MAX: usize = 8 << 30;
 /// Normalized team as JSON text, bytes; the join is refused.
 pub const TEAM_BYTES_MAX: usize = 16 * 1024;
+/// The text that says why a waiting team is refused, bytes. Its proposer cuts a longer one.
+pub const REFUSAL_BYTES_MAX: usize = 2_000;
 /// One selection as JSON text, bytes; the input is refused.
 pub const SELECTION_BYTES_MAX: usize = 1024;
 /// Source of an animation (a pet or skill id), bytes; the input is refused.

@@ -50,6 +50,17 @@ impl Line {
     }
 }
 
+/// Which rule set a client asked for. Append-only.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RuleSetChoice {
+    /// The pack's default, for a client that knows no rule sets.
+    Legacy,
+    /// The pack's default.
+    Default,
+    /// This one.
+    Named(RuleSetId),
+}
+
 /// What a battle counts for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {

@@ -21,6 +21,7 @@ use crate::levels::LATEST_LEVEL;
 use crate::lines::Terms;
 use crate::records::{KeyValue, Records};
 use crate::state::Machine;
+use crate::state::checks::Checks;
 use crate::state::lines::Lines;
 use crate::state::met::Met;
 use crate::state::parties::Parties;
@@ -29,6 +30,7 @@ use crate::state::sockets::OlderSockets;
 const VERSION_1: u8 = 1;
 const VERSION_2: u8 = 2;
 const VERSION_3: u8 = 3;
+const VERSION_4: u8 = 4;
 
 /// Everything that is replicated, at one position of the log; records where it says so.
 #[derive(Clone, Debug)]
@@ -40,6 +42,8 @@ pub enum Snapshot {
     V2(SnapshotV2),
     /// The one that has lines, what battles count for, and parties. Written where there is any of it, in the same way.
     V3(SnapshotV3),
+    /// The one that says which tickets are held. Written where a ticket has such data, in the same way.
+    V4(SnapshotV4),
 }
 
 /// Version 1.
@@ -62,6 +66,13 @@ pub struct SnapshotV3 {
     first: SnapshotV1,
     older_sockets: OlderSockets,
     company: Company,
+}
+
+/// Version 4.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SnapshotV4 {
+    third: SnapshotV3,
+    checks: Checks,
 }
 
 /// What came with behaviour level 5.
@@ -105,7 +116,10 @@ impl Snapshot {
         let first = SnapshotV1 { machine: machine.clone(), records };
         let older_sockets = machine.sessions.older.clone();
         let company = Company::of(machine);
-        if !company.is_empty() {
+        if !machine.queue.checks.is_empty() {
+            let third = SnapshotV3 { first, older_sockets, company };
+            Self::V4(SnapshotV4 { third, checks: machine.queue.checks.clone() })
+        } else if !company.is_empty() {
             Self::V3(SnapshotV3 { first, older_sockets, company })
         } else if older_sockets.is_empty() {
             Self::V1(first)
@@ -120,6 +134,7 @@ impl Snapshot {
             Self::V1(snapshot) => codec::encode(VERSION_1, snapshot),
             Self::V2(snapshot) => codec::encode(VERSION_2, snapshot),
             Self::V3(snapshot) => codec::encode(VERSION_3, snapshot),
+            Self::V4(snapshot) => codec::encode(VERSION_4, snapshot),
         }
     }
 
@@ -128,6 +143,7 @@ impl Snapshot {
         let snapshot = match bytes.first() {
             Some(&VERSION_2) => Self::V2(codec::decode_snapshot(VERSION_2, bytes)?),
             Some(&VERSION_3) => Self::V3(codec::decode_snapshot(VERSION_3, bytes)?),
+            Some(&VERSION_4) => Self::V4(codec::decode_snapshot(VERSION_4, bytes)?),
             _ => Self::V1(codec::decode_snapshot(VERSION_1, bytes)?),
         };
         let level = snapshot.first().machine.level;
@@ -142,11 +158,13 @@ impl Snapshot {
             Self::V1(first)
             | Self::V2(SnapshotV2 { first, .. })
             | Self::V3(SnapshotV3 { first, .. }) => first,
+            Self::V4(fourth) => &fourth.third.first,
         }
     }
 
     /// The machine, ready to apply what comes next, and the records that came with it.
     pub fn restore(self) -> (Machine, Vec<KeyValue>) {
+        let mut checks = Checks::default();
         let (first, older_sockets, company) = match self {
             Self::V1(first) => (first, OlderSockets::default(), Company::default()),
             Self::V2(SnapshotV2 { first, older_sockets }) => {
@@ -155,12 +173,17 @@ impl Snapshot {
             Self::V3(SnapshotV3 { first, older_sockets, company }) => {
                 (first, older_sockets, company)
             }
+            Self::V4(SnapshotV4 { third, checks: stored }) => {
+                checks = stored;
+                (third.first, third.older_sockets, third.company)
+            }
         };
         let SnapshotV1 { mut machine, records } = first;
         machine.sessions.older = older_sockets;
         let Company { lines, terms, met, parties } = company;
         (machine.queue.lines, machine.rooms.terms) = (lines, terms);
         (machine.met, machine.parties) = (met, parties);
+        machine.queue.checks = checks;
         machine.keys.reindex();
         machine.sessions.reindex();
         machine.rooms.reindex();
@@ -187,6 +210,9 @@ impl Machine {
         let company = Company::of(self);
         if !company.is_empty() {
             codec::write(&company, &mut hasher);
+        }
+        if !self.queue.checks.is_empty() {
+            codec::write(&self.queue.checks, &mut hasher);
         }
         for (key, value) in records.all() {
             codec::write(&(&key[..], &value[..]), &mut hasher);

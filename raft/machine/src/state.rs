@@ -19,6 +19,7 @@ use crate::records::Records;
 
 pub(crate) mod accounts;
 pub(crate) mod battles;
+pub(crate) mod checks;
 pub(crate) mod codes;
 pub(crate) mod dedup;
 pub(crate) mod due;

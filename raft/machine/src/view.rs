@@ -106,6 +106,8 @@ pub struct EndView {
 pub struct TicketView<'a> {
     /// Whose.
     pub session: &'a SessionKey,
+    /// Its number in the order of joining.
+    pub place: u64,
     /// When it joined, log time.
     pub at: LogTime,
     /// When it joined, for display.
@@ -231,6 +233,11 @@ impl Machine {
         self.queue.iter().map(|ticket| self.ticket_view(ticket))
     }
 
+    /// The tickets that wait to be checked for the active pack, oldest first.
+    pub fn held_tickets(&self) -> impl Iterator<Item = TicketView<'_>> {
+        self.queue.checks.held().filter_map(|place| self.ticket(self.queue.at_place(place)?))
+    }
+
     /// Players with a session, in the order of their ids, from behind this one on: for whoever walks through
     /// them in pieces.
     pub fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
@@ -351,6 +358,7 @@ impl Machine {
         let stand = self.queue.lines.get(session);
         TicketView {
             session,
+            place: ticket.place,
             at: ticket.at,
             wall: ticket.wall,
             team: &ticket.team,

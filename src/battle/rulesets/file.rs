@@ -45,8 +45,7 @@ struct Written {
     clocks: ClockLimits,
     #[serde(default)]
     pairing: WhoMeetsWhom,
-    #[serde(default)]
-    team: TeamRules,
+    team: Option<TeamRules>,
     #[serde(default)]
     settings: Settings,
 }
@@ -218,7 +217,9 @@ pub(super) fn read(text: &str) -> Result<Said, Wrong> {
                 battles_at_once: written.battles_at_once.map_or(0, |it| it.0),
             },
             clocks: written.clocks.0,
-            team: written.team,
+            has_team_rules: written.team.is_some(),
+            team: written.team.unwrap_or_default(),
+            is_built_in: false,
             settings: written.settings,
         },
     })

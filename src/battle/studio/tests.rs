@@ -11,12 +11,11 @@ use serverv2_machine::{
 use serverv2_rules::Bundle;
 
 use super::{StudioEngine, pack, reference};
-use crate::battle::engine::{BattleEngine, ClockSnapshot, Verdict, Viewer};
+use crate::battle::engine::{ClockSnapshot, Verdict, Viewer};
 use crate::battle::message::OnWire;
 use crate::battle::patch::patch;
 use crate::battle::replica::{Audience, InputResult, Replica};
 use crate::battle::rulesets::RuleSets;
-use crate::battle::starter::sample_team;
 use crate::battle::view::View;
 
 const HARBOUR: &str = include_str!("../../../examples/harbour/rules.js");
@@ -180,15 +179,13 @@ fn rule_sets_travel_with_the_rules_and_make_another_pack() {
 }
 
 #[test]
-fn teams_of_pets_are_checked_and_others_are_up_to_the_rules() {
-    let engine = StudioEngine::new(bundle(COUNTING)).unwrap();
-    let competitive = engine.rule_sets().of(Some("competitive_ruleset"));
-    let player = "p".repeat(21).parse().unwrap();
-    let pets = sample_team(player, "Ann", 0)["team"].to_string();
-    let complaints = engine.complaints(competitive, &pets);
-    assert_eq!(complaints.iter().map(|it| it.code).collect::<Vec<_>>(), ["TEAM_TOO_SMALL"]);
-    for other in ["null", "[1, 2]", r#"{"ships": 3}"#, "no JSON"] {
-        assert_eq!(engine.complaints(competitive, other), []);
+fn the_files_to_watch_are_found_however_the_manifest_was_saved() {
+    let folder = tempfile::tempdir().unwrap();
+    let text = "\u{feff}{\"id\": \"p\", \"rules\": \"rules.js\"}\r\n";
+    let utf_16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for saved in [text.as_bytes(), &utf_16] {
+        std::fs::write(folder.path().join("pack.json"), saved).unwrap();
+        assert!(pack::files(folder.path()).contains(&folder.path().join("rules.js")));
     }
 }
 

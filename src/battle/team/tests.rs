@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use super::reader::MESSAGES_MAX;
 use super::*;
 
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";

@@ -136,6 +136,10 @@ pub(super) fn of_push(push: Push) -> About {
             "The client has nearly sent too much.",
             "Less than a fifth of `burst` is left. What comes beyond it is refused, and who goes on is cut.",
         ),
+        Push::MatchmakingError => (
+            "Another pack was activated, and the player's team or rule set no longer fits.",
+            "A queued player has lost their place, and `roomClosed` follows. A player in a private room is no longer ready.",
+        ),
         Push::PrivateRoomEvent => (
             "Something has happened in the private room.",
             "Each change ends with a `roomUpdate`, which has the whole room. `peerSignal` comes from another browser (`sendPrivateRoomPeerSignal`).",

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
-use serverv2_machine::{Line, PartyConfig, RuleSetId};
+use serverv2_machine::{PartyConfig, RuleSetId};
 
 use super::refusals;
 use crate::auth::{CodeKey, passwords};
@@ -45,12 +45,12 @@ impl Wanted {
         self,
         before: Option<&PartyConfig>,
         key: &CodeKey,
-        rule_set: impl Fn(&str) -> RuleSetId,
+        rule_set: impl Fn(Option<&str>) -> RuleSetId,
     ) -> Result<PartyConfig, Refusal> {
         let rules = match self.rule_set_id.as_deref() {
             Some("") => return Err(refusals::no_rule_set()),
-            Some(id) => rule_set(id),
-            None => before.map_or_else(|| Line::casual().rule_set, |it| it.rule_set.clone()),
+            Some(id) => rule_set(Some(id)),
+            None => before.map_or_else(|| rule_set(None), |it| it.rule_set.clone()),
         };
         let is_private = self.is_private.unwrap_or_else(|| before.is_some_and(|it| it.is_private));
         let password = match self.password.as_deref() {
@@ -103,7 +103,7 @@ mod tests {
 
     fn config(payload: &Json, before: Option<&PartyConfig>) -> Result<PartyConfig, Refusal> {
         let key = CodeKey::new(&Secret::new("secret"));
-        Wanted::read(payload)?.config(before, &key, |id| id.parse().unwrap())
+        Wanted::read(payload)?.config(before, &key, |id| id.unwrap_or("default").parse().unwrap())
     }
 
     #[test]
@@ -112,7 +112,7 @@ mod tests {
             json!({"ruleSetId": "competitive_ruleset", "isPrivate": false, "p2pTransport": "auto"});
         assert!(!config(&from_a_page, None).unwrap().is_among_peers);
         assert!(config(&json!({"battleMode": "p2p"}), None).unwrap().is_among_peers);
-        assert_eq!(config(&Json::Null, None).unwrap().rule_set, Line::casual().rule_set);
+        assert_eq!(config(&Json::Null, None).unwrap().rule_set.as_str(), "default");
     }
 
     #[test]

@@ -2,81 +2,107 @@
 
 use std::sync::Arc;
 
-use serde_json::{Value as Json, json};
-use serverv2_machine::limits::TEAM_BYTES_MAX;
-use serverv2_machine::{Clocks, PackRef, Party, RuleSetId, SessionKey};
+use serde_json::Value as Json;
+use serverv2_machine::{
+    CheckedTeam, Command, Party, RuleSetChoice, RuleSetId, SessionKey, StartCheckedParty,
+    StartParty,
+};
 
 use super::super::Gateway;
+use super::super::teams::ActivePack;
 use super::refusals;
-use crate::battle::rulesets::{RuleSet, RuleSets};
-use crate::battle::team;
+use crate::battle::rulesets::RuleSets;
+use crate::battle::team::gate::{Candidate, Purpose, Refused};
 use crate::sockets::wire::Refusal;
-use crate::system::random;
+
+/// What the teams of this room are checked for.
+pub(in crate::gateway) fn purpose(party: &Party) -> Purpose {
+    if party.config.is_among_peers { Purpose::PeerBattle } else { Purpose::Battle }
+}
 
 impl Gateway {
-    /// Pets, or what else fights by a studio's own rules, as the log keeps them. `checked`: only if they are allowed.
-    pub(super) fn party_team(
+    /// A team that a member has sent, as the log keeps it.
+    pub(super) async fn party_team(
         &self,
         party: &Party,
         session: &SessionKey,
-        pets: &Json,
-        checked: bool,
+        team: &Json,
+        purpose: Purpose,
     ) -> Result<Arc<str>, Refusal> {
-        let missing = || match party.host == session.player && checked {
-            true => refusals::no_host_team(),
-            false => refusals::no_team(),
-        };
-        if pets.is_null() || pets.as_array().is_some_and(Vec::is_empty) {
-            return Err(missing());
-        }
-        let is_own =
-            self.cluster.read(|machine, _| machine.active_pack().is_some_and(PackRef::is_stored));
-        let text = if is_own.value {
-            let text = pets.to_string();
-            if text.len() > TEAM_BYTES_MAX {
-                return Err(refusals::bad_team(format!(
-                    "a team has at most {TEAM_BYTES_MAX} bytes"
-                )));
+        let candidate = sent(party, session, team, purpose)?;
+        let active = self.active_pack().await.ok_or_else(refusals::no_engine)?;
+        admit(&active, party, candidate, purpose).await
+    }
+
+    /// The command that starts a room's battle. All teams are checked once more, for one pack: it may have changed since
+    /// the players got ready, and so may the room.
+    pub(super) async fn start_party(
+        &self,
+        party: &Party,
+        session: &SessionKey,
+        host_team: &Json,
+    ) -> Result<Command, Refusal> {
+        let active = self.active_pack().await.ok_or_else(refusals::no_engine)?;
+        let (mut team, mut others) = (None, Vec::new());
+        let purpose = purpose(party);
+        // Otherwise the machine says why this session can't start it.
+        if party.host == session.player && party.is_waiting() {
+            if party.players.iter().any(|member| member.session == *session) {
+                let candidate = sent(party, session, host_team, purpose)?;
+                team = Some(admit(&active, party, candidate, purpose).await?);
             }
-            text
-        } else {
-            let name = party.member(session).map_or("?", |member| &*member.name);
-            let schema = json!({"name": name, "id": session.player, "team": pets});
-            team::normalize(Some(&schema), session.player, &mut random::nano_id)
-                .map_err(|error| refusals::bad_team(error.to_string()))?
-        };
-        if checked {
-            self.check_party_team(party, &text)?;
+            for member in party.players.iter().filter(|member| member.session != *session) {
+                let Some(stored) = &member.team else { continue };
+                let player = member.session.player;
+                let candidate = Candidate::stored(player, &member.name, stored);
+                let admitted = admit(&active, party, candidate, purpose).await?;
+                others.push(CheckedTeam::new(player, stored, admitted));
+            }
         }
-        Ok(text.into())
+        let rule_set = party.config.rule_set.clone();
+        let clocks = active.engine.rule_sets().of(Some(rule_set.as_str())).clocks();
+        let clocks = self.settings.clocks_of(clocks);
+        let start = StartParty { session: session.clone(), team, rule_set, clocks };
+        let checked = StartCheckedParty { start: start.clone(), pack: active.pack, others };
+        Ok(self.newest_supported([checked.into()], start.into()))
     }
 
-    /// Whether a team may fight in this room; all that is wrong with it, if not.
-    pub(super) fn check_party_team(&self, party: &Party, team: &str) -> Result<(), Refusal> {
-        let engine = self.active_engine().ok_or_else(refusals::no_engine)?;
-        let rules = engine.rule_sets().of(Some(party.config.rule_set.as_str()));
-        let complaints = engine.complaints(rules, team);
-        if complaints.is_empty() {
-            return Ok(());
+    /// Finds the rule set that counts where a room names this one, or none.
+    pub(super) async fn rule_set_finder(&self) -> impl Fn(Option<&str>) -> RuleSetId + use<> {
+        let active = self.active_pack().await;
+        let rule_sets = active.map_or_else(RuleSets::default, |it| it.engine.rule_sets().clone());
+        move |id| rule_sets.of(id).line().rule_set
+    }
+}
+
+fn sent(
+    party: &Party,
+    session: &SessionKey,
+    team: &Json,
+    purpose: Purpose,
+) -> Result<Candidate, Refusal> {
+    if team.is_null() || team.as_array().is_some_and(Vec::is_empty) {
+        let is_host_team = party.host == session.player && purpose != Purpose::Seat;
+        return Err(if is_host_team { refusals::no_host_team() } else { refusals::no_team() });
+    }
+    let name = party.member(session).map_or("?", |member| &*member.name);
+    Ok(Candidate::named(session.player, name, team.clone()))
+}
+
+async fn admit(
+    active: &ActivePack,
+    party: &Party,
+    candidate: Candidate,
+    purpose: Purpose,
+) -> Result<Arc<str>, Refusal> {
+    let choice = RuleSetChoice::Named(party.config.rule_set.clone());
+    match active.admit(candidate, &choice, purpose).await {
+        Ok(admitted) => Ok(admitted.team),
+        // A room's page shows all of them.
+        Err(Refused::RuleSet(complaints)) => {
+            let texts: Vec<_> = complaints.into_iter().map(|complaint| complaint.message).collect();
+            Err(refusals::bad_team(texts.join("; ")))
         }
-        let texts: Vec<_> = complaints.into_iter().map(|complaint| complaint.message).collect();
-        Err(refusals::bad_team(texts.join("; ")))
-    }
-
-    /// The rule set that counts where a room names this one.
-    pub(super) fn rule_set(&self, id: &str) -> RuleSetId {
-        self.with_rules(id, |rules| rules.line().rule_set)
-    }
-
-    fn with_rules<T>(&self, id: &str, look: impl FnOnce(&RuleSet) -> T) -> T {
-        match self.active_engine() {
-            Some(engine) => look(engine.rule_sets().of(Some(id))),
-            None => look(RuleSets::default().of(Some(id))),
-        }
-    }
-
-    /// The clocks of a rule set, unless the operator has set some for all.
-    pub(super) fn clocks_of(&self, rule_set: &RuleSetId) -> Clocks {
-        self.settings.clocks_of(self.with_rules(rule_set.as_str(), RuleSet::clocks))
+        Err(refused) => Err(refusals::bad_team(refused.to_string())),
     }
 }

@@ -129,9 +129,9 @@ fn things(effect: &Effect) -> (Option<Thing>, Option<Thing>) {
         | Effect::SessionEnded { session, .. } => {
             (Some(Thing::Player(session.player)), Some(Thing::LoginsIfAny(session.player)))
         }
-        Effect::TicketAdded { session } | Effect::TicketRemoved { session } => {
-            (Some(Thing::Ticket(session.player)), None)
-        }
+        Effect::TicketAdded { session }
+        | Effect::TicketRemoved { session }
+        | Effect::TicketRechecked { session, .. } => (Some(Thing::Ticket(session.player)), None),
         Effect::MatchFound { session, room, .. } => {
             (Some(Thing::Ticket(session.player)), Some(Thing::Room(*room)))
         }

@@ -63,7 +63,7 @@ impl Rule for NodeUp {
             return Err(Rejection::NotEverywhere);
         }
         if lacks_pack && let Some(brought) = self.packs.first() {
-            machine.nodes.active_pack = Some(brought.clone());
+            machine.set_active_pack(brought);
         }
         let standing = Standing::Live;
         let node = Node { incarnation, standing, packs: self.packs.clone(), level: self.level };
@@ -171,8 +171,9 @@ impl fmt::Display for ForgetNode {
     }
 }
 
-/// From here on new battles are played with this pack; running ones keep theirs. Refused while a
-/// live node has not announced it, or, if the cluster keeps it itself, while it is not whole.
+/// From here on new battles are played with this pack; running ones keep theirs, and waiting tickets are held
+/// until they are checked again. Refused while a live node has not announced it, or, if the cluster keeps it
+/// itself, while it is not whole.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivatePack {
     /// Which.
@@ -193,7 +194,7 @@ impl Rule for ActivatePack {
         if !is_everywhere {
             return Err(Rejection::NotEverywhere);
         }
-        machine.nodes.active_pack = Some(self.pack.clone());
+        machine.set_active_pack(&self.pack);
         Ok(Done)
     }
 }

@@ -330,6 +330,18 @@ impl Rule for StartParty {
     const LEVEL: u32 = LINES_LEVEL;
 
     fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<InParty, Rejection> {
+        self.start(machine, turn, |_, stored| Some(Arc::clone(stored)))
+    }
+}
+
+impl StartParty {
+    /// `checked` gives the team that a member fights with for the one that the party has; `None` if that was not checked.
+    pub(super) fn start(
+        &self,
+        machine: &mut Machine,
+        turn: &mut Turn<'_>,
+        checked: impl Fn(&Member, &Arc<str>) -> Option<Arc<str>>,
+    ) -> Result<InParty, Rejection> {
         if self.team.as_ref().is_some_and(|team| team.len() > TEAM_BYTES_MAX) {
             return Err(Rejection::TeamTooLarge);
         }
@@ -346,12 +358,16 @@ impl Rule for StartParty {
         let side = |member: &Member| {
             let own = self.team.as_ref().filter(|_| member.session.player == host);
             let is_ready = member.is_here() && (member.is_ready || member.session.player == host);
-            let team = own.or(member.team.as_ref()).filter(|_| is_ready)?;
-            Some(Side { session: member.session.clone(), team: Arc::clone(team) })
+            let team = own.or(member.team.as_ref()).filter(|_| is_ready);
+            let team = team.ok_or(PartyRefusal::NotReady)?;
+            let team = own.cloned().or_else(|| checked(member, team));
+            Ok(Side {
+                session: member.session.clone(),
+                team: team.ok_or(PartyRefusal::OtherRules)?,
+            })
         };
-        let sides: Option<Vec<Side>> = party.players.iter().map(side).collect();
-        let sides: Option<[Side; 2]> = sides.and_then(|sides| sides.try_into().ok());
-        let sides = sides.ok_or(PartyRefusal::NotReady)?;
+        let sides = party.players.iter().map(side).collect::<Result<Vec<_>, PartyRefusal>>()?;
+        let sides: [Side; 2] = sides.try_into().map_err(|_| PartyRefusal::NotReady)?;
         let battle = match party.config.is_among_peers {
             true => None,
             false => Some(self.open_battle(machine, turn, &code, sides.clone())?),
@@ -366,9 +382,7 @@ impl Rule for StartParty {
         })?;
         Ok(InParty { code, battle })
     }
-}
 
-impl StartParty {
     fn open_battle(
         &self,
         machine: &mut Machine,

@@ -140,11 +140,21 @@ impl Rule for JoinLine {
     fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Queued, Rejection> {
         let known = self.known.as_ref().filter(|_| machine.keeps_records_outside());
         self.join.join(machine, turn, |records| {
-            let player = self.join.session.player;
-            let mut ratings = ratings::Writer(records);
-            known.iter().for_each(|known| ratings.adopt(player, &self.line.rule_set, known));
+            adopt(records, self.join.session.player, &self.line, known);
             self.line.clone()
         })
+    }
+}
+
+/// Takes over what a database knows of a player's rating in a line.
+pub(super) fn adopt(
+    records: &mut dyn Records,
+    player: PlayerId,
+    line: &Line,
+    known: Option<&Rating>,
+) {
+    if let Some(known) = known {
+        ratings::Writer(records).adopt(player, &line.rule_set, known);
     }
 }
 

@@ -45,7 +45,7 @@ impl Machine {
 
     /// What others see of a session's player; one that can't be read gets a name made of his id
     /// (contract 3.6).
-    pub(crate) fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
+    pub fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
         let outside = self.sessions.get(key).and_then(|session| session.name.clone());
         match outside.or_else(|| records.player(key.player).map(|player| player.name)) {
             Some(name) => name,

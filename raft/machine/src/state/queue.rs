@@ -2,7 +2,8 @@
 //!
 //! Strict first come, first served: the oldest ticket that can be paired, with the next oldest of
 //! another player. A ticket can be paired while its session is connected and has no seat in a live
-//! room, and while it isn't suspended. Those tickets have an index of their own, so that nobody
+//! room, and while it is neither suspended nor held (`state/checks.rs`).
+//! Those tickets have an index of their own, so that nobody
 //! walks past 100,000 waiting ones: pairing runs after every proposal and looks at most at the
 //! tickets of one player before it finds the second.
 //!
@@ -17,6 +18,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+use super::checks::Checks;
 use super::dedup::ScopedKey;
 use super::due::Due;
 use super::lines::Lines;
@@ -43,6 +45,9 @@ pub(crate) struct Queue {
     /// The same from there on. Stored beside the machine.
     #[serde(skip)]
     pub(crate) lines: Lines,
+    /// From level 7 on. Stored beside the machine.
+    #[serde(skip)]
+    pub(crate) checks: Checks,
 }
 
 /// A place in the queue.
@@ -103,12 +108,19 @@ impl Queue {
         self.order.remove(&ticket.place);
         self.pairable.remove(&ticket.place);
         self.lines.forget(session);
+        self.checks.forget(session, ticket.place);
         Some(ticket)
     }
 
     pub(crate) fn put(&mut self, session: &SessionKey, ticket: Ticket) {
         self.order.insert(ticket.place, session.clone());
         self.tickets.insert(session.clone(), ticket);
+    }
+
+    pub(crate) fn replace_team(&mut self, session: &SessionKey, team: Arc<str>, clocks: Clocks) {
+        if let Some(ticket) = self.tickets.get_mut(session) {
+            (ticket.team, ticket.clocks) = (team, clocks);
+        }
     }
 
     pub(crate) fn at_place(&self, place: u64) -> Option<&SessionKey> {
@@ -204,7 +216,8 @@ impl Machine {
         let Some(ticket) = self.queue.get(session) else { return };
         let (place, suspended) = (ticket.place, ticket.suspended.is_some());
         let connected = self.sessions.get(session).is_some();
-        let is_free = connected && !suspended && self.rooms.live_seat(session).is_none();
+        let is_aside = suspended || self.queue.checks.is_held(place);
+        let is_free = connected && !is_aside && self.rooms.live_seat(session).is_none();
         if self.has_lines() {
             self.refresh_in_line(session, is_free, news);
         } else if is_free {

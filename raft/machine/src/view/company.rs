@@ -34,7 +34,7 @@ pub enum WhyWaits {
     Away,
     /// It plays here; or, where that is too many battles for the line, another session of the player does.
     Fights(RoomId),
-    /// There are no rules to play by.
+    /// There are no rules to play by, or the ticket has yet to be checked for them.
     NoPack,
     /// There are as many battles as there may be.
     TooManyBattles,
@@ -96,7 +96,7 @@ impl Machine {
             WhyWaits::Away
         } else if let Some(room) = self.fight_in_the_way(session, line).filter(|_| !is_in) {
             WhyWaits::Fights(room)
-        } else if self.playable_pack(records).is_none() {
+        } else if self.playable_pack(records).is_none() || self.queue.checks.is_held(ticket.place) {
             WhyWaits::NoPack
         } else if self.rooms.len() >= ROOMS_MAX {
             WhyWaits::TooManyBattles

@@ -23,11 +23,13 @@ use serverv2_machine::{
 };
 
 mod bans;
+mod checks;
 mod company;
 mod entries;
 mod scripted;
 
 use bans::{banned, entries_of_level_6};
+use checks::{entries_with_checks, held};
 use company::{entries_of_level_5, in_company};
 use entries::{entries, entries_of_level_4};
 use scripted::{entries_of_level_7, scripted};
@@ -57,13 +59,14 @@ fn bytes_of_released_commands_decode_to_equal_values() {
 }
 
 /// What came with a later behaviour level has a file of its own: the older ones never change.
-fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 5] {
+fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 6] {
     [
         ("entries-1.txt", entries()),
         ("entries-1-level-4.txt", entries_of_level_4()),
         ("entries-1-level-5.txt", entries_of_level_5()),
         ("entries-1-level-6.txt", entries_of_level_6()),
         ("entries-1-level-7.txt", entries_of_level_7()),
+        ("entries-1-level-7-checks.txt", entries_with_checks()),
     ]
 }
 
@@ -77,7 +80,7 @@ fn no_command_is_without_bytes() {
         .map(|kind| format!("{kind:?}"))
         .collect();
     // A new command changes this number, here and nowhere else.
-    assert_eq!(kinds.len(), 51);
+    assert_eq!(kinds.len(), 54);
 }
 
 #[test]
@@ -103,7 +106,7 @@ fn a_released_snapshot_decodes_to_an_equal_machine() {
 }
 
 /// One of each version, and one with the records that came later.
-fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 6] {
+fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 7] {
     [
         ("snapshot-1.txt", busy()),
         ("snapshot-2.txt", doubled()),
@@ -111,6 +114,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 6] {
         ("snapshot-1-level-4.txt", studio()),
         ("snapshot-1-level-6.txt", banned()),
         ("snapshot-3-level-7.txt", scripted()),
+        ("snapshot-4.txt", held()),
     ]
 }
 
@@ -217,7 +221,7 @@ fn a_stored_player_keeps_its_bytes_and_decodes_to_an_equal_one() {
 #[test]
 fn what_is_not_ours_is_refused_by_name() {
     assert_eq!(decode_entry(&[9, 0, 0]), Err(CodecError::UnknownVersion(9)));
-    assert_eq!(Snapshot::decode(&[4, 0]).unwrap_err(), CodecError::UnknownVersion(4));
+    assert_eq!(Snapshot::decode(&[5, 0]).unwrap_err(), CodecError::UnknownVersion(5));
     assert!(matches!(decode_entry(&[]), Err(CodecError::Malformed(_))));
     let (_, entry) = entries().swap_remove(0);
     let mut bytes = encode_entry(&entry).unwrap();

@@ -7,9 +7,10 @@ use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
 use serverv2_machine::limits::RATED_GAMES_KEPT;
 use serverv2_machine::{
-    Applied, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinLine, JoinQueue, KeepRatings,
-    Line, Machine, MemoryRecords, Pairing, PlayerId, RATING_START, Rating, RatingSystem,
-    RatingsView, Records, RoomId, RuleSetId, Seat, SessionKey, SocketId, Terms, Window,
+    Applied, BlockPlayer, BlocksView, Clocks, Command, Effect, JoinChecked, JoinLine, JoinQueue,
+    KeepRatings, Line, Machine, MemoryRecords, Pairing, PlayerId, RATING_START, Rating,
+    RatingSystem, RatingsView, Readmission, RecheckTicket, Records, RoomId, RuleSetChoice,
+    RuleSetId, Seat, SessionKey, SocketId, Terms, Window,
 };
 
 use crate::steps::{Who, who};
@@ -25,6 +26,8 @@ pub(crate) struct LineStep {
 #[derive(Clone, Copy, Debug)]
 enum What {
     Join { line: u8 },
+    JoinChecked { line: u8, is_current: bool },
+    Recheck { line: Option<u8> },
     Block { blocked: bool },
     Keep { games: u32 },
 }
@@ -32,6 +35,8 @@ enum What {
 pub(crate) fn step() -> impl Strategy<Value = LineStep> {
     let what = prop_oneof![
         12 => (0..3u8).prop_map(|line| What::Join { line }),
+        4 => (0..3u8, any::<bool>()).prop_map(|(line, is_current)| What::JoinChecked { line, is_current }),
+        4 => proptest::option::of(0..3u8).prop_map(|line| What::Recheck { line }),
         4 => any::<bool>().prop_map(|blocked| What::Block { blocked }),
         1 => (0..3u32).prop_map(|games| What::Keep { games }),
     ];
@@ -44,12 +49,30 @@ pub(crate) fn command(
     session: SessionKey,
     socket: SocketId,
     whom: PlayerId,
+    machine: &Machine,
 ) -> Command {
+    let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
+    let join = |which| {
+        let (session, socket) = (session.clone(), socket.clone());
+        let join = JoinQueue { session, socket, team: "[]".into(), clocks };
+        JoinLine { join, line: line(which), known: None }
+    };
+    // No step activates this one.
+    let other_pack = crate::packs::own(u8::MAX);
+    let active = machine.active_pack().unwrap_or(&other_pack).clone();
     match step.what {
-        What::Join { line: which } => {
-            let clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 1 };
-            let join = JoinQueue { session, socket, team: "[]".into(), clocks };
-            JoinLine { join, line: line(which), known: None }.into()
+        What::Join { line } => join(line).into(),
+        What::JoinChecked { line, is_current } => {
+            let pack = if is_current { active } else { other_pack };
+            JoinChecked { join: join(line), pack, choice: RuleSetChoice::Default }.into()
+        }
+        What::Recheck { line: which } => {
+            let held = machine.held_tickets().next().map(|it| (it.session.clone(), it.place));
+            let (session, place) = held.unwrap_or((session, 1));
+            let keep =
+                |which| Readmission { team: "[]".into(), clocks, line: line(which), known: None };
+            RecheckTicket::new(session, place, active, which.map(keep).ok_or_else(String::new))
+                .into()
         }
         What::Block { blocked } => BlockPlayer { by: session.player, whom, blocked }.into(),
         What::Keep { games } => {
@@ -80,6 +103,8 @@ pub(crate) struct Watcher {
     scores: BTreeMap<(RuleSetId, PlayerId), [u32; 3]>,
     /// Blocks as they were before the proposal.
     blocks: BTreeSet<(PlayerId, PlayerId)>,
+    /// Whose tickets were held before the proposal.
+    held: BTreeSet<SessionKey>,
 }
 
 impl Watcher {
@@ -111,10 +136,17 @@ impl Watcher {
                         self.scores.entry(key).or_default()[which] += 1;
                     }
                 }
+                Effect::TicketAdded { session } | Effect::TicketRechecked { session, .. } => {
+                    self.held.remove(session);
+                }
+                Effect::MatchFound { session, .. } => {
+                    prop_assert!(!self.held.contains(session), "paired while held: {session}");
+                }
                 Effect::PlayerErased { player } => self.scores.retain(|(_, it), _| it != player),
                 _ => {}
             }
         }
+        self.held = machine.held_tickets().map(|ticket| ticket.session.clone()).collect();
         let list =
             |by: PlayerId| BlocksView::of(records).list(by).into_iter().map(move |it| (by, it));
         self.blocks = records.players().flat_map(|player| list(player.id)).collect();

@@ -36,6 +36,9 @@ impl Model {
             Effect::TicketRemoved { session } => {
                 prop_assert!(self.tickets.remove(session), "removed twice: {session}");
             }
+            Effect::TicketRechecked { session, refusal } => {
+                prop_assert_eq!(self.tickets.contains(session), refusal.is_none());
+            }
             Effect::MatchFound { session, .. } => {
                 prop_assert!(self.tickets.remove(session), "no ticket to consume: {session}");
                 prop_assert!(self.sessions.contains(session), "paired while away: {session}");

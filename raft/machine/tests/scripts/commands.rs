@@ -80,7 +80,9 @@ impl World {
             }
             "store-pack" => store_pack(args)?,
             "line" | "block" | "unblock" | "keep-ratings" | "found-rating" | "open-party"
-            | "join-party" | "start-party" | "party" => self.company_command(name, args)?,
+            | "join-party" | "start-party" | "party" | "recheck" => {
+                self.company_command(name, args)?
+            }
             _ => return Err(format!("unknown command {name}").into()),
         })
     }

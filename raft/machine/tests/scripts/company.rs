@@ -2,16 +2,19 @@
 //!
 //! `line ann/1 ranked` stands in the line of that rule set: `casual` is first come, first served; `ranked` goes by
 //! rating, and lets a player fight once at a time; `steady` reckons by Glicko-2. Parties are p1, p2, … as they open.
+//! With `for=PACK` a join or a start names the pack that its teams were checked for.
 
 use std::fmt::Write as _;
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
-    BlockPlayer, ChangeParty, Clocks, CodeHash, Command, JoinLine, JoinParty, JoinQueue,
-    KeepRatings, Line, Machine, OpenParty, Pairing, PartyChange, PartyCode, PartyConfig, Password,
-    Rating, RatingSystem, RatingsView, RuleSetId, SessionKey, StartParty, WallTime, Window,
+    BlockPlayer, ChangeParty, CheckedTeam, Clocks, CodeHash, Command, JoinChecked, JoinLine,
+    JoinParty, JoinQueue, KeepRatings, Line, Machine, OpenParty, Pairing, PartyChange, PartyCode,
+    PartyConfig, Password, Rating, RatingSystem, RatingsView, Readmission, RecheckTicket,
+    RuleSetChoice, RuleSetId, SessionKey, StartCheckedParty, StartParty, WallTime, Window,
 };
 
+use crate::packs::pack;
 use crate::world::{Failure, World, number, positional};
 
 const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
@@ -79,7 +82,26 @@ impl World {
             "start-party" => {
                 let team = args.take_key("team").map(Into::into);
                 let rule_set = args.take_key("rules").unwrap_or("casual").parse()?;
-                StartParty { session, team, rule_set, clocks: CLOCKS }.into()
+                let start = StartParty { session, team, rule_set, clocks: CLOCKS };
+                let Some(pack) = args.take_key("for").map(pack) else { return Ok(start.into()) };
+                // `checked=TEXT`: the team of the other player that the host's node has seen.
+                let stored = args.take_key("checked").unwrap_or("[]");
+                let other = self.player(positional(args)?);
+                let others = vec![CheckedTeam::new(other, stored, "[2]".into())];
+                StartCheckedParty { start, pack, others }.into()
+            }
+            "recheck" => {
+                let pack = pack(args.take_key("for").ok_or("for=PACK is missing")?);
+                let current = self.machine.ticket(&session).map_or(0, |ticket| ticket.place);
+                let place = args.take_key("place").map_or(Ok(current), number)?;
+                let verdict = match positional(args)? {
+                    "refused" => Err("no".to_owned()),
+                    name => {
+                        let (team, line) = ("[2]".into(), line(name)?);
+                        Ok(Readmission { team, clocks: CLOCKS, line, known: None })
+                    }
+                };
+                RecheckTicket::new(session, place, pack, verdict).into()
             }
             _ => {
                 let change = self.party_change(args)?;
@@ -98,7 +120,12 @@ impl World {
         let join = JoinQueue { session, socket, team: "[]".into(), clocks: CLOCKS };
         let known = args.take_key("known").map(number::<u32>).transpose()?;
         let known = known.map(|value| Rating { value, wins: 40, ..Rating::new(WallTime(1)) });
-        Ok(JoinLine { join, line, known }.into())
+        let choice = RuleSetChoice::Named(line.rule_set.clone());
+        let join = JoinLine { join, line, known };
+        Ok(match args.take_key("for").map(pack) {
+            Some(pack) => JoinChecked { join, pack, choice }.into(),
+            None => join.into(),
+        })
     }
 
     fn party_change(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<PartyChange, Failure> {

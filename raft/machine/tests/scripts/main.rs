@@ -36,7 +36,7 @@ macro_rules! areas {
     )*};
 }
 
-areas! { bans codes erasing lines nodes outside packs parties players ratings reports sessions matchmaking rooms battles dedup snapshot tokens }
+areas! { bans checks codes erasing lines nodes outside packs parties players ratings reports sessions matchmaking rooms battles dedup snapshot tokens }
 
 fn run_area(area: &str) {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts").join(area);

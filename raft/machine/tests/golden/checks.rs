@@ -1,0 +1,75 @@
+//! Behaviour level 7: commands that name the pack which their teams were checked for.
+
+use serverv2_machine::{
+    ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked, JoinLine,
+    JoinQueue, Line, Machine, MemoryRecords, NodeUp, OpenSession, PackRef, RaiseLevel, Readmission,
+    RecheckTicket, RuleSetChoice, StartCheckedParty, StartParty,
+};
+
+use crate::{pack, player, proposal, session};
+
+const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
+
+/// Every command, and every variant of what is in one.
+pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
+    let recheck = |verdict| RecheckTicket::new(session("ann", "1"), 3, pack(), verdict).into();
+    let kept =
+        Readmission { team: "[2]".into(), clocks: CLOCKS, line: Line::casual(), known: None };
+    let start = StartParty {
+        session: session("ann", "1"),
+        team: Some("[3]".into()),
+        rule_set: "cup".parse().unwrap(),
+        clocks: CLOCKS,
+    };
+    let others = vec![CheckedTeam::new(player("bob"), "[1]", "[2]".into())];
+    let commands: [(&str, Command); 6] = [
+        ("join-checked-legacy", join("ann", pack(), RuleSetChoice::Legacy)),
+        ("join-checked-default", join("ann", pack(), RuleSetChoice::Default)),
+        ("join-checked-named", join("ann", pack(), cup())),
+        ("recheck-ticket-kept", recheck(Ok(kept))),
+        ("recheck-ticket-refused", recheck(Err("tôo strong".into()))),
+        ("start-checked-party", StartCheckedParty { start, pack: pack(), others }.into()),
+    ];
+    let named = |(number, (name, command))| {
+        let proposals = vec![proposal(number, None, command)];
+        (name, Entry { floors: Vec::new(), proposals })
+    };
+    (750..).zip(commands).map(named).collect()
+}
+
+/// One ticket that can be paired, and one that is held.
+pub(crate) fn held() -> (Machine, MemoryRecords) {
+    let mut commands: Vec<Command> = vec![
+        NodeUp { packs: vec![pack()], level: 7, grace_ms: 0 }.into(),
+        RaiseLevel { level: 7 }.into(),
+        ActivatePack { pack: pack() }.into(),
+    ];
+    let former = PackRef { digest: Digest([9; 32]), ..pack() };
+    for (name, pack, choice) in [("ann", pack(), RuleSetChoice::Default), ("bob", former, cup())] {
+        let open = OpenSession {
+            session: session(name, "1"),
+            socket: name.parse().unwrap(),
+            address: "192.0.2.7".into(),
+            chosen: true,
+            authenticated: false,
+        };
+        let create = CreatePlayer { player: player(name), name: name.into() };
+        commands.extend([create.into(), open.into(), join(name, pack, choice)]);
+    }
+    let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
+    let proposals =
+        (1..).zip(commands).map(|(number, command)| proposal(number, None, command)).collect();
+    machine.apply_entry(&mut records, 1, &Entry { floors: Vec::new(), proposals });
+    assert_eq!((machine.queue().count(), machine.held_tickets().count()), (2, 1));
+    (machine, records)
+}
+
+fn cup() -> RuleSetChoice {
+    RuleSetChoice::Named("cup".parse().unwrap())
+}
+
+fn join(name: &str, pack: PackRef, choice: RuleSetChoice) -> Command {
+    let (session, socket) = (session(name, "1"), name.parse().unwrap());
+    let join = JoinQueue { session, socket, team: "[1]".into(), clocks: CLOCKS };
+    JoinChecked { join: JoinLine { join, line: Line::casual(), known: None }, pack, choice }.into()
+}
