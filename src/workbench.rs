@@ -45,7 +45,8 @@ pub(crate) fn router(app: &Arc<App>) -> Option<Router> {
     // Before they are read: what is saved meanwhile is new.
     let known = stamp(&folder);
     let first = read(&folder);
-    let workbench = Workbench::new(studio::launch(), first, Limits::default(), random::wall_ms());
+    let (launch, limits, now) = (studio::launch(), Limits::default(), random::wall_ms());
+    let workbench = Workbench::with_rule_sets(launch, first, limits, now, studio::rule_sets);
     let changed = watch::Sender::new(workbench.number());
     let bench = Arc::new(Bench { workbench: Mutex::new(workbench), changed });
     tokio::spawn(follow(app.clone(), bench.clone(), folder, known));

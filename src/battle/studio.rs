@@ -56,6 +56,9 @@ impl StudioEngine {
             RuleSets::default()
         });
         let pool = Pool::new(launch(), bundle, Limits::default())?;
+        for warning in &pool.about().warnings {
+            tracing::warn!(%reference, warning, "the rules probably have a mistake");
+        }
         let samples = Samples::of(&pool.about().teams);
         Ok(Self { pool, reference, rule_sets, samples })
     }
@@ -81,6 +84,14 @@ pub fn reference(bundle: &Bundle) -> PackRef {
     PackRef { engine: ENGINE.into(), digest: Digest(bundle.digest()) }
 }
 
+/// A bundle's rule sets as its rules get them, the default one first.
+pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
+    let all = RuleSets::of_pack(&bundle.rule_sets).unwrap_or_default();
+    let default = all.of(None);
+    let others = all.iter().filter(|other| other.id() != default.id());
+    std::iter::once(default).chain(others).map(RuleSet::for_rules).collect()
+}
+
 /// A failure of the rules as people read it: what, and where in the author's own files.
 pub fn described(fault: &Fault, bundle: &Bundle) -> String {
     let stack = match fault {
@@ -99,11 +110,13 @@ impl BattleEngine for StudioEngine {
         TeamFormat::Studio { has_battle_wire, samples: self.samples }
     }
 
-    fn check_own_team(&self, team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
+    fn check_own_team(&self, team: &Json, rule_set: &RuleSet) -> Result<(), String> {
         let team = to_raw_value(team).map_err(|error| error.to_string())?;
+        let rule_set = to_raw_value(&rule_set.for_rules()).map_err(|error| error.to_string())?;
         let (seed, now) = ("0".repeat(32), 0);
-        let moment = Moment { seed: &seed, now, views: &[], state: false, check: false };
-        match self.pool.desk().ask(&Order::Team { team: &team }, &moment) {
+        let moment =
+            Moment { seed: &seed, now, views: &[], state: false, check: false, lazy: true };
+        match self.pool.desk().ask(&Order::Team { team: &team, rule_set: &rule_set }, &moment) {
             Ok(answer) => answer.refused.map_or(Ok(()), Err),
             Err(fault) => {
                 tracing::warn!(fault = described(&fault, self.bundle()), "checkTeam failed");

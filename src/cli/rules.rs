@@ -1,6 +1,6 @@
 //! `serverv2 rules …`: an author tries the rules in a folder. Nothing of it needs a server.
 
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -95,10 +95,6 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
             ExitCode::from(BAD_SETTINGS)
         }
         Err(Stopped::Told) => ExitCode::from(BAD_SETTINGS),
-        // Whoever reads page by page has seen enough.
-        Err(Stopped::Output(error)) if error.kind() == io::ErrorKind::BrokenPipe => {
-            ExitCode::SUCCESS
-        }
         Err(Stopped::Output(error)) => {
             complain(&format!("serverv2 rules {verb}: {error}"));
             ExitCode::from(FAILED)
@@ -118,6 +114,26 @@ enum Stopped {
 impl From<io::Error> for Stopped {
     fn from(error: io::Error) -> Self {
         Self::Output(error)
+    }
+}
+
+/// Standard output that ignores a closed pipe, so that the exit code is the verdict even after `| head`.
+struct Output;
+
+impl Write for Output {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        unless_closed(io::stdout().write(bytes), bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        unless_closed(io::stdout().flush(), ())
+    }
+}
+
+fn unless_closed<T>(result: io::Result<T>, otherwise: T) -> io::Result<T> {
+    match result {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(otherwise),
+        result => result,
     }
 }
 
@@ -141,16 +157,17 @@ fn load(folder: &Path) -> Result<Arc<Pool>, Stopped> {
         }
         Err(error) => return Err(Stopped::Nothing(format!("{}/{error}", folder.display()))),
     };
-    Pool::new(studio::launch(), bundle.clone(), Limits::default()).map_err(|fault| {
-        match author::unloadable(&bundle, &fault, colours(), &mut io::stdout()) {
+    let rule_sets = studio::rule_sets(&bundle);
+    Pool::with_rule_sets(studio::launch(), bundle.clone(), Limits::default(), rule_sets).map_err(
+        |fault| match author::unloadable(&bundle, &fault, colours(), &mut Output) {
             Ok(()) => Stopped::Told,
             Err(error) => Stopped::Output(error),
-        }
-    })
+        },
+    )
 }
 
 fn create(flags: &ArgMatches) -> Result<bool, Stopped> {
-    match author::create(path(flags, DIR), colours(), &mut io::stdout()) {
+    match author::create(path(flags, DIR), colours(), &mut Output) {
         Ok(()) => Ok(true),
         Err(CreateError::Untold(error)) => Err(error.into()),
         Err(error) => Err(Stopped::Nothing(error.to_string())),
@@ -167,7 +184,7 @@ fn test(flags: &ArgMatches) -> Result<bool, Stopped> {
         folder: folder.to_owned(),
         colours: colours(),
     };
-    Ok(author::test(&load(folder)?, &options, &mut io::stdout())?.wrong.is_none())
+    Ok(author::test(&load(folder)?, &options, &mut Output)?.wrong.is_none())
 }
 
 fn replay(flags: &ArgMatches) -> Result<bool, Stopped> {
@@ -183,7 +200,7 @@ fn replay(flags: &ArgMatches) -> Result<bool, Stopped> {
     }
     let interactive = io::stdin().is_terminal() && io::stdout().is_terminal();
     let options = Replay { interactive, colours: colours() };
-    let (mut input, mut out) = (io::stdin().lock(), io::stdout());
+    let (mut input, mut out) = (io::stdin().lock(), Output);
     let replayed = author::replay(&load(folder)?, &recorded, &options, &mut input, &mut out)?;
     out.flush()?;
     Ok(replayed.wrong.is_none() && replayed.whole)
@@ -193,6 +210,6 @@ fn check(flags: &ArgMatches) -> Result<bool, Stopped> {
     let pool = load(path(flags, DIR))?;
     let before = flags.get_one::<PathBuf>(BEFORE).map(|folder| load(folder)).transpose()?;
     let options = Check { against: path(flags, AGAINST).to_owned(), colours: colours() };
-    let checked = author::check(&pool, before.as_ref(), &options, &mut io::stdout())?;
+    let checked = author::check(&pool, before.as_ref(), &options, &mut Output)?;
     Ok(checked.different + checked.failing + checked.unreadable == 0)
 }
