@@ -47,7 +47,7 @@ pub(crate) fn step() -> impl Strategy<Value = LineStep> {
 pub(crate) fn command(
     step: LineStep,
     session: SessionKey,
-    socket: SocketId,
+    socket: &SocketId,
     whom: PlayerId,
     machine: &Machine,
 ) -> Command {

@@ -192,7 +192,7 @@ impl Reference {
             Step::Pack(step) => (self.live(1), packs::command(step)),
             Step::Line(step) => {
                 let (node, session, socket) = self.through(step.who);
-                (node, lines::command(step, session, socket, player_id(step.whom), &self.machine))
+                (node, lines::command(step, session, &socket, player_id(step.whom), &self.machine))
             }
             Step::Party(step) => {
                 let (node, session, _) = self.through(step.who);
