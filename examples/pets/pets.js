@@ -440,10 +440,10 @@ export default {
     if (state.sides.every((side) => !side.asked || side.chosen)) resolve(state, tell);
   },
 
-  // The server sends this BATTLE_END, with a reason that clients know.
+  // The server sends this BATTLE_END. Clients know no reason `disconnect`; reports get it from the server.
   leave(state, seat, _tell, reason) {
     state.phase = 'ENDED';
-    state.result = { winner: other(seat), reason };
+    state.result = { winner: other(seat), reason: reason === 'disconnect' ? 'surrender' : reason };
   },
 
   end: (state) => state.result,
