@@ -4,10 +4,11 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { duel } from '../support/battle.mjs'
-import { reports, without } from '../support/environment.mjs'
+import { quickNodes, reports, without } from '../support/environment.mjs'
 import { API, answers, bodyOf, send } from '../support/http.mjs'
 import { NOBODY, guest, nanoid } from '../support/players.mjs'
 import { pause, within } from '../support/socket.mjs'
+import { LONG_LIFE, plain } from '../support/teams.mjs'
 
 const { reports: skip } = without
 const RECORD = [
@@ -47,16 +48,16 @@ const PATHS = [
   '/statistics',
 ]
 
-const get = async path => {
-  const answer = await send('GET', API + path)
+const get = async (path, options) => {
+  const answer = await send('GET', API + path, options)
   return { status: answer.status, body: bodyOf(answer) }
 }
 
 /** Asks until the answer is as wanted: a report is written when its battle is over. */
-async function eventually(what, path, wanted) {
+async function eventually(what, path, wanted, options) {
   const asking = async () => {
     for (;;) {
-      const found = await get(path)
+      const found = await get(path, options)
       if (wanted(found)) return found.body
       await pause(100)
     }
@@ -74,14 +75,14 @@ async function surrendered() {
   return { a, b, room }
 }
 
-const reported = ({ a, room }) =>
-  eventually('closed report', `/players/${a.id}/battles`, ({ body }) =>
-    body.data?.some(({ ended_at }) => ended_at),
-  ).then(async ({ data }) => {
-    const { body } = await get(`/battles/${data[0].id}`)
-    assert.equal(body.metadata.battleId, room)
-    return body
-  })
+const reported = async ({ a, room }) => {
+  const options = { among: a.among }
+  const isClosed = ({ body }) => body.data?.some(({ ended_at }) => ended_at)
+  const { data } = await eventually('closed report', `/players/${a.id}/battles`, isClosed, options)
+  const { body } = await get(`/battles/${data[0].id}`, options)
+  assert.equal(body.metadata.battleId, room)
+  return body
+}
 
 export function tests() {
   test(
@@ -135,6 +136,28 @@ export function tests() {
       assert.equal(record.final_state.status, 'Ended', 'the state, not the last delta (quirk, fixed)')
     },
   )
+
+  const quick = { skip: skip || without.quick }
+  const steady = { among: quickNodes, a: { team: plain('quick', LONG_LIFE) }, b: { team: plain('slow', LONG_LIFE) } }
+
+  test('6.1 a disconnect is surrender for clients, and disconnect in the report', quick, async () => {
+    const fight = await duel(steady)
+    fight.a.close()
+    const { data, endReason } = await fight.b.type('BATTLE_END')
+    assert.deepEqual([data, endReason], [{ winner: fight.b.id, reason: 'surrender' }, 'disconnect'])
+    const record = await reported(fight)
+    assert.deepEqual([record.end_reason, record.winner_id], ['disconnect', fight.b.id])
+    fight.close()
+  })
+
+  test('6.1 the report says that the total time was used up', quick, async () => {
+    const fight = await duel(steady)
+    const { data } = await fight.a.type('BATTLE_END')
+    assert.equal(data.reason, 'total_time_timeout')
+    const record = await reported(fight)
+    assert.deepEqual([record.metadata.endReason, record.winner_id], ['total_time_timeout', data.winner])
+    fight.close()
+  })
 
   test('1.9 /battles: full rows, newest first, in pages (row 26)', { skip }, async () => {
     await reported(await surrendered())

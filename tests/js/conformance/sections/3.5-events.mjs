@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { alone, withDuel, withPair, withPlayers } from '../support/battle.mjs'
+import { differs } from '../support/differences.mjs'
 import { NANOID, NOBODY } from '../support/players.mjs'
 import { fitting } from '../support/teams.mjs'
 
@@ -58,9 +59,13 @@ export function tests() {
     '3.5.2 joinMatchmaking: another id is PLAYER_ID_MISMATCH, and so is none',
     withPlayers(1, async player => {
       const { id: _, ...nameless } = player.team
-      for (const team of [{ ...player.team, id: NOBODY }, nameless]) {
-        await player.fails('joinMatchmaking', [team], 'VALIDATION_ERROR', 'PLAYER_ID_MISMATCH')
-      }
+      const refused = team => player.fails('joinMatchmaking', [team], 'VALIDATION_ERROR', 'PLAYER_ID_MISMATCH')
+      await refused({ ...player.team, id: NOBODY })
+      if (!differs('optionalPlayerId')) return await refused(nameless)
+      await alone(player.among, async () => {
+        assert.deepEqual(await player.ok('joinMatchmaking', nameless), { status: 'QUEUED' })
+        await player.ok('cancelMatchmaking')
+      })
     }),
   )
 
@@ -162,7 +167,7 @@ export function tests() {
         5,
         [],
         'surrender',
-        { type: 'surrender' },
+        ...(differs('optionalPlayerId') ? [] : [{ type: 'surrender' }]),
         { type: 'win', player: a.id },
         untargeted,
         b.surrender,
@@ -178,6 +183,10 @@ export function tests() {
       }
       await a.fails('submitPlayerSelection', [], 'BATTLE_ACTION_ERROR', 'INVALID_SELECTION_DATA')
       await a.submit(skill)
+      if (differs('optionalPlayerId')) {
+        await b.submit({ type: 'surrender' })
+        assert.deepEqual((await a.type('BATTLE_END')).data, { winner: a.id, reason: 'surrender' })
+      }
     }),
   )
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 
 import { duel, withDuel } from '../support/battle.mjs'
+import { differs } from '../support/differences.mjs'
 import { NANOID } from '../support/players.mjs'
 import { keepsSecrets } from '../support/secrets.mjs'
 
@@ -130,7 +131,8 @@ export function tests() {
           [a.id, b.id],
         )
         for (const [at, { name, rage, maxRage, teamAlives, team, activePet }] of players.entries()) {
-          assert.deepEqual([name, rage, maxRage, teamAlives], [[a, b][at].team.name, 20, 100, team.length])
+          const named = differs('accountName') ? [a, b][at] : [a, b][at].team
+          assert.deepEqual([name, rage, maxRage, teamAlives], [named.name, 20, 100, team.length])
           assert.equal(activePet, team[0].id)
         }
       }
