@@ -162,6 +162,19 @@ function createPet(spec, id) {
   return { id, name, species, element, level, hp: maxHp, stats, skills, marks: marksOf(spec), appeared: false };
 }
 
+/**
+ * The wanted id, or another one if it is missing or taken. The server makes ids unique only within a team.
+ * @param {string | undefined} wanted
+ * @param {Set<string>} taken
+ */
+function claimId(wanted, taken) {
+  let id = wanted;
+  // Clients expect a nanoid, which has 21 characters.
+  for (let number = 0; id === undefined || taken.has(id); number += 1) id = String(number).padStart(21, 'p');
+  taken.add(id);
+  return id;
+}
+
 const marksOf = (/** @type {TeamPet} */ { ability, emblem }) => [ability, emblem].filter((mark) => mark !== undefined);
 
 const isInGameData = (/** @type {TeamPet} */ pet) =>
@@ -404,8 +417,10 @@ export default {
 
   start(players, tell, ruleSet) {
     const { starting_rage: rage = STARTING_RAGE } = /** @type {Settings} */ (ruleSet.settings);
-    const sides = players.map(({ id, name, team: specs }, seat) => {
-      const team = specs.map((spec, slot) => createPet(spec, spec.id ?? `pet-${seat}-${slot}`));
+    /** @type {Set<string>} */
+    const taken = new Set();
+    const sides = players.map(({ id, name, team: specs }) => {
+      const team = specs.map((spec) => createPet(spec, claimId(spec.id, taken)));
       team[0].appeared = true;
       return { id, name, rage, team, active: 0, asked: null, chosen: null };
     });

@@ -7,7 +7,7 @@ export type Stat = 'hp' | 'atk' | 'def' | 'spa' | 'spd' | 'spe';
 
 /** A pet in a player's team, after the server has parsed it. */
 export interface TeamPet {
-  /** Unique in the battle. Only the ready-made `teams` have none. */
+  /** Unique in its team. Only the ready-made `teams` have none. */
   id?: string;
   name: string;
   species: string;
