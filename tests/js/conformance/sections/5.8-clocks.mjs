@@ -86,12 +86,15 @@ export function tests() {
         ['paused', 'paused'],
       )
       await pause(500)
+      const ended = performance.now()
       a.connection.socket.emit('reportAnimationEnd', { animationId, actualDuration: 500 })
       await a.ok('getState')
       const running = (await states(a)).filter(({ state }) => state === 'running')
       assert.ok(running.length > 0)
+      // The clocks run while the two questions are answered, but did not during the 500 ms before.
+      const elapsed = (performance.now() - ended) / 1000
       for (const { remainingTurnTime } of running)
-        assert.ok(remainingTurnTime > turnTimeLimit - 0.5, `${remainingTurnTime} s`)
+        assert.ok(remainingTurnTime > turnTimeLimit - elapsed - 0.25, `${remainingTurnTime} s after ${elapsed} s`)
     }),
   )
 
