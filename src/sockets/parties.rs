@@ -271,8 +271,9 @@ fn pets(team: &str) -> Option<&RawValue> {
         #[serde(borrow)]
         team: &'a RawValue,
     }
-    let kept = serde_json::from_str(team).map(|Kept { team }| team);
-    kept.or_else(|_| serde_json::from_str(team)).ok()
+    // Serde would also read a list of one pet as this struct.
+    let kept = serde_json::from_str(team).ok().filter(|_| team.starts_with('{'));
+    kept.map(|Kept { team }| team).or_else(|| serde_json::from_str(team).ok())
 }
 
 /// What this session is told of a change, in this order.

@@ -78,17 +78,22 @@ impl Candidate {
 
     /// From the text that the log keeps, whichever engine it was admitted for.
     pub fn stored(player: PlayerId, name: &str, text: &str) -> Self {
-        let builtin = serde_json::from_str::<Team>(text);
+        let builtin = builtin_team(text);
         Self::named(player, builtin.as_ref().map_or(name, |it| &it.name), stored_team(text))
     }
 }
 
 /// The team in a text of the log: for the built-in engine it stands in a `PlayerSchema` there.
 pub fn stored_team(text: &str) -> Json {
-    match serde_json::from_str::<Team>(text) {
-        Ok(builtin) => json!(builtin.team),
-        Err(_) => serde_json::from_str(text).unwrap_or_default(),
+    match builtin_team(text) {
+        Some(builtin) => json!(builtin.team),
+        None => serde_json::from_str(text).unwrap_or_default(),
     }
+}
+
+/// Only an object counts: serde would also read a list as the struct.
+fn builtin_team(text: &str) -> Option<Team> {
+    serde_json::from_str(text).ok().filter(|_| text.starts_with('{'))
 }
 
 /// Which checks apply.
