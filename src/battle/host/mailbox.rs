@@ -156,7 +156,10 @@ impl Letter {
             left.retain(|other| other != socket);
             match place {
                 // It has heard nothing yet, and must miss nothing.
-                Some(seated) if seated.id() == socket => seated.is_back |= has_left,
+                Some(seated) if seated.id() == socket => {
+                    seated.is_back |= has_left;
+                    seated.watcher.returned |= has_left && watcher.returned;
+                }
                 _ => {
                     let is_back = has_left || place.is_some();
                     *place = Some(Newcomer { after, is_back, watcher });

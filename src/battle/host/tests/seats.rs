@@ -87,3 +87,16 @@ async fn who_leaves_and_comes_back_while_a_worker_hangs_is_told_how_things_stand
     assert!(heard.ends_with(&[Heard::Closed]), "{heard:?}");
     assert_eq!(hears_newer.try_iter().count(), 0, "it had gone before it could hear anything");
 }
+
+#[tokio::test]
+async fn a_socket_that_returns_before_the_worker_has_opened_its_room_gets_the_state() {
+    let stage = Stage::new().await;
+    let (socket, heard) = Socket::new("a");
+    let release = stage.hang();
+    stage.open(&battle()[..2], [Some(&socket), None]);
+    stage.host.detach(room('r'), Seat::A, socket.id.clone());
+    comes_back(&stage, &socket);
+    stage.sequel(&[&socket]);
+    drop(release);
+    assert_eq!(listen(&heard), [Heard::State]);
+}
