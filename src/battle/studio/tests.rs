@@ -18,6 +18,8 @@ use crate::battle::replica::{Audience, InputResult, Replica};
 use crate::battle::rulesets::RuleSets;
 use crate::battle::view::View;
 
+mod parity;
+
 const HARBOUR: &str = include_str!("../../../examples/harbour/rules.js");
 
 /// Counts up to four, one after the other; each number is told to the other player alone.
@@ -97,6 +99,12 @@ struct Table {
 
 impl Table {
     fn of(source: &str) -> Self {
+        let mut table = Self::unstarted(source);
+        table.start();
+        table
+    }
+
+    fn unstarted(source: &str) -> Self {
         let bundle = bundle(source);
         let engine = StudioEngine::new(bundle.clone()).unwrap();
         let players = Seat::BOTH.map(|seat| SetupSeat {
@@ -119,10 +127,12 @@ impl Table {
         for (seat, client) in Seat::BOTH.into_iter().zip(&clients) {
             replica.attach(seat, client.clone(), None);
         }
-        let mut table = Self { replica, clients, now: 0 };
-        table.input(Input::Ready(Seat::A));
-        table.input(Input::Ready(Seat::B));
-        table
+        Self { replica, clients, now: 0 }
+    }
+
+    fn start(&mut self) {
+        self.input(Input::Ready(Seat::A));
+        self.input(Input::Ready(Seat::B));
     }
 
     fn input(&mut self, input: Input) -> InputResult {

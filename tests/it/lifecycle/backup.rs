@@ -227,9 +227,9 @@ async fn new_behaviour_waits_for_the_operator_and_then_forgets_nodes_that_left()
     eventually("nodes that are counted out", gone, |said| *said).await;
     assert!(!server.says("is forgotten"), "an older build could not read that");
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("was 1 and is 6"), "{text}");
+    assert!(text.contains("was 1 and is 7"), "{text}");
     let forgotten = || async { server.says("a node that has left is forgotten") };
     eventually("nodes that are forgotten", forgotten, |said| *said).await;
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is 6 already"), "{text}");
+    assert!(text.contains("is 7 already"), "{text}");
 }

@@ -58,7 +58,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
 /// After the level is raised, an old node gets in nowhere, and the others do without it.
 async fn raised(trio: &mut Trio) {
     let text = said(&operate(&trio.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("and is 6"), "{text}");
+    assert!(text.contains("and is 7"), "{text}");
     // What it would say at its end, its older self could not read in its own log.
     trio.nodes[1].kill9();
     trio.nodes[1].change(PRETEND, "2");
