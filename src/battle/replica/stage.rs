@@ -20,8 +20,9 @@ use super::super::message::{self, Message, What};
 use super::super::view::View;
 use super::{Audience, OnMessage, of_seat};
 
-/// Least time between two whole states for one page, milliseconds: it ignores what comes sooner.
-const SHOW_AGAIN_MS: u64 = 1_000;
+/// Least time between two whole states for one page, milliseconds. The page ignores a state until 1 s after it has handled
+/// the last one, which takes it three round trips.
+const SHOW_AGAIN_MS: u64 = 1_500;
 /// Ends of skills that are remembered, one for each pet; the oldest is forgotten.
 const SKILL_ENDS_MAX: usize = 12;
 

@@ -285,7 +285,7 @@ fn who_has_not_said_to_be_ready_since_he_came_back_is_shown_the_state_whenever_s
         }
     }
     assert_eq!(shown.len(), 4);
-    assert!(shown.windows(2).all(|two| two[1].ms_since(two[0]) >= 1_000), "{shown:?}");
+    assert!(shown.windows(2).all(|two| two[1].ms_since(two[0]) >= 1_500), "{shown:?}");
     assert_eq!(replica.frozen().count(), 1);
 
     let (now, wall) = moment(replica.last_input());
