@@ -4,6 +4,7 @@
 mod database;
 mod deaths;
 mod lists;
+mod reasons;
 
 use serde_json::{Value, json};
 

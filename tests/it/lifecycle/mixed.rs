@@ -29,7 +29,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
     let mut asked = duel.attack_once(-1).await;
     let text = refused(&operate(&trio.nodes[2], &["cluster", "upgrade"]).await);
     assert!(text.contains("knows behaviour level"), "{text}");
-    assert!(text.contains(", not 6: upgrade it first"), "{text}");
+    assert!(text.contains(", not 7: upgrade it first"), "{text}");
 
     for at in 0..2 {
         let elsewhere = 1 - at;
