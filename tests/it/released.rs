@@ -42,12 +42,28 @@ fn text(value: &Value) -> &str {
     value.as_str().expect("a text")
 }
 
+/// JavaScript wrote the expected values, and there `100.0` is `100`.
+fn as_in_javascript(value: Value) -> Value {
+    match value {
+        Value::Number(number) => number.as_f64().into(),
+        Value::Array(items) => items.into_iter().map(as_in_javascript).collect(),
+        Value::Object(fields) => {
+            fields.into_iter().map(|(key, value)| (key, as_in_javascript(value))).collect()
+        }
+        other => other,
+    }
+}
+
 /// All of it is there, and goes on.
 async fn is_whole(server: &Server, wanted: &Value) {
     for (path, answer) in wanted["answers"].as_object().expect("answers by their paths") {
         let now = Http::get(server, path).send().await;
         assert_eq!(now.status.as_u16(), answer["status"], "{path}");
-        assert_eq!(now.json(), answer["body"], "{path}");
+        assert_eq!(
+            as_in_javascript(now.json()),
+            as_in_javascript(answer["body"].clone()),
+            "{path}"
+        );
     }
     for (who, status) in [("kept", 200), ("left", 401)] {
         assert_eq!(
@@ -57,7 +73,8 @@ async fn is_whole(server: &Server, wanted: &Value) {
         );
     }
     assert_eq!(scrape(server).await.sum("serverv2_cluster_queue_size", &[]) as u64, 1);
-    for seat in wanted["seats"].as_array().expect("two seats") {
+    let scripted = wanted["scripted"].as_array().into_iter().flatten();
+    for seat in wanted["seats"].as_array().expect("two seats").iter().chain(scripted) {
         let (id, session) = (text(&seat["id"]), text(&seat["sessionId"]));
         let client = Dial::player(server, id).session(session).open().await;
         let state = client.resume().await;
@@ -80,7 +97,7 @@ fn unpacked(stored: &Path) -> tempfile::TempDir {
 /// The change of format takes some of the first tenths of a second.
 #[tokio::test]
 async fn a_power_cut_while_a_released_folder_is_opened_for_the_first_time_costs_nothing() {
-    let stored = stored().next().expect("there is one");
+    let stored = stored().find(|path| path.ends_with("5f1cf36")).expect("it has the first format");
     let wanted = fs::read(stored.join("state.json")).expect("what must be found");
     let wanted: Value = serde_json::from_slice(&wanted).expect("it is JSON");
     let mut server = node_by(Options::default().on_mortal_disk(), unpacked(&stored));
