@@ -42,6 +42,8 @@ export type BattleMessage =
       reason: string
       winner?: NanoIdText | null
     }
+    /** The true reason where `data.reason` only has the nearest word: `disconnect`. */
+    endReason?: string
     /** Dense from 0 in each battle. */
     sequenceId: number
     stateDelta?: StateDelta
