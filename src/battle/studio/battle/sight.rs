@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::{Value as Json, json};
 use serverv2_raft::seldom;
 use serverv2_rules::chance::seed_of;
-use serverv2_rules::{Desk, Fault, Order, Told, Viewer as Eye};
+use serverv2_rules::{Change, Desk, Fault, Order, Told, Viewer as Eye};
 
 use super::super::super::engine::{Viewer, Visible};
 use super::super::super::view::{OwnView, View};
@@ -52,9 +52,32 @@ impl Views {
 
 /// What each viewer is shown between the messages of one call. A viewer without an entry sees the state after the call.
 pub(super) struct Shown {
-    views: BTreeMap<Eye, Arc<Json>>,
+    views: BTreeMap<Eye, DoubleBuffer>,
     /// For each viewer, the message from which on they see the state after the call.
     last: Vec<(Eye, usize)>,
+}
+
+/// A view that is edited message by message. The previous version stays in use until the next delta is computed, so edits
+/// alternate between two copies instead of cloning the view each time.
+struct DoubleBuffer {
+    front: Arc<Json>,
+    /// The previous version, and the changes that turn it into `front`.
+    back: Option<(Arc<Json>, Vec<Change>)>,
+}
+
+impl DoubleBuffer {
+    fn new(front: Arc<Json>) -> Self {
+        Self { front, back: None }
+    }
+
+    /// A path that does not fit is skipped: the last message of the call corrects the view.
+    fn apply(&mut self, changes: Vec<Change>) {
+        let (mut next, missed) = self.back.take().unwrap_or_else(|| (self.front.clone(), vec![]));
+        for change in missed.iter().chain(&changes) {
+            change.apply(Arc::make_mut(&mut next));
+        }
+        self.back = Some((std::mem::replace(&mut self.front, next), changes));
+    }
 }
 
 impl Shown {
@@ -72,7 +95,8 @@ impl Shown {
             let last = messages.iter().rposition(hears).filter(|_| !server_follows);
             (*eye, last.unwrap_or(messages.len()))
         };
-        let earlier = |eye: &Eye| Some((*eye, views.earlier.get(eye.name())?.clone()));
+        let earlier =
+            |eye: &Eye| Some((*eye, DoubleBuffer::new(views.earlier.get(eye.name())?.clone())));
         Self {
             views: eyes.iter().filter_map(earlier).collect(),
             last: eyes.iter().map(last).collect(),
@@ -86,12 +110,12 @@ impl Shown {
             if at >= *last {
                 self.views.remove(eye);
             } else if let Some(view) = whole {
-                self.views.insert(*eye, Arc::new(view));
-            } else if let Some(view) = self.views.get_mut(eye) {
-                // A path that does not fit is skipped: the last message corrects the view.
-                for change in message.changes.get(eye.name()).into_iter().flatten() {
-                    change.apply(Arc::make_mut(view));
-                }
+                self.views.insert(*eye, DoubleBuffer::new(Arc::new(view)));
+            } else if let Some(view) = self.views.get_mut(eye)
+                && let Some(changes) = message.changes.remove(eye.name())
+                && !changes.is_empty()
+            {
+                view.apply(changes);
             }
         }
     }
@@ -106,7 +130,7 @@ pub(super) struct Then<'a> {
 impl Visible for Then<'_> {
     fn look(&self, viewer: Viewer) -> View {
         match self.shown.views.get(&eye(viewer)) {
-            Some(state) => self.battle.view(viewer, state.clone()),
+            Some(state) => self.battle.view(viewer, state.front.clone()),
             None => self.battle.look(viewer),
         }
     }
@@ -191,5 +215,24 @@ impl Visible for StudioBattle {
         let state = state.map_or_else(nothing, Arc::new);
         self.views.lock().current.insert(eye.name().to_owned(), state.clone());
         self.view(viewer, state)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn double_buffer_edits_in_place_and_leaves_held_views_unchanged() {
+        let set = |key: &str| vec![Change { path: vec![key.into()], value: Some(1.into()) }];
+        let mut buffer = DoubleBuffer::new(Arc::new(json!({})));
+        let first = Arc::as_ptr(&buffer.front);
+        buffer.apply(set("a"));
+        let held = buffer.front.clone();
+        buffer.apply(set("b"));
+        assert_eq!(Arc::as_ptr(&buffer.front), first);
+        buffer.apply(set("c"));
+        assert_eq!(*held, json!({"a": 1}));
+        assert_eq!(*buffer.front, json!({"a": 1, "b": 1, "c": 1}));
     }
 }
