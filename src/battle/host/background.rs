@@ -20,14 +20,15 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, timeout};
 use tracing::{debug, error};
 
+use super::super::engine::Viewer;
 use super::super::replica::REPLAY_CPU_FACTOR;
 use super::mailbox::{Letter, Replayed};
 use super::repair::{Faults, build, count, play};
 use super::room::{Room, abort};
 use super::worker::Worker;
 
-/// A replay that is over within this time does not pause the clocks: clients show no difference this small.
-const UNNOTICED: Duration = Duration::from_millis(100);
+/// Interval at which a running replay checks for players who have started to wait for it.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Length of one pause, which ends by itself if this node dies, and when it is renewed.
 const PAUSE_MS: u32 = 30_000;
 const RENEW_PAUSE: Duration = Duration::from_secs(20);
@@ -102,7 +103,9 @@ impl Worker {
 
     /// Takes a room back, and follows the orders that waited for it.
     pub(super) fn take_back(&mut self, Replayed { id, room, letter }: Replayed) {
-        if self.absent.remove(&id).is_some_and(|absent| absent.missed_comparison) {
+        // Kept to the end, so that the clocks stay paused until the waiting players have been served.
+        let absent = self.absent.remove(&id);
+        if absent.as_ref().is_some_and(|absent| absent.missed_comparison) {
             self.mailbox.compare();
         }
         match room {
@@ -136,7 +139,13 @@ fn start_thread() -> Sender<Job> {
 fn replay(mut room: Room, inputs: &[NumberedInput], faults: &Faults) -> Room {
     let replica = &mut room.replica;
     replica.be_patient(REPLAY_CPU_FACTOR);
-    let all = || inputs.iter().all(|input| play(replica, input));
+    let all = || {
+        inputs.iter().all(|input| play(replica, input));
+        // Fills the view cache here: the players are about to ask, and a view can take as long as a turn.
+        for seat in Seat::BOTH.into_iter().filter(|_| !replica.is_broken()) {
+            replica.battle().look(Viewer::Player(seat));
+        }
+    };
     if catch_unwind(AssertUnwindSafe(all)).is_err() {
         let (id, reason) = (room.replica.room(), "the engine failed in a replay");
         error!(room.id = %id, reason, "a battle can't go on and is aborted");
@@ -150,7 +159,7 @@ fn replay(mut room: Room, inputs: &[NumberedInput], faults: &Faults) -> Room {
 /// Keeps a battle's clocks paused while a player on this node waits, until the replay is over.
 async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receiver<()>) {
     let mut renew_at: [Option<Instant>; 2] = [None; 2];
-    while timeout(UNNOTICED, &mut over).await.is_err() {
+    loop {
         for (seat, renew_at) in Seat::BOTH.into_iter().zip(&mut renew_at) {
             let waits = |machine: &Machine| waits_here(machine, room, seat, cluster.node());
             if renew_at.is_none_or(|at| at <= Instant::now())
@@ -163,6 +172,9 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receive
                 });
             }
         }
+        if timeout(POLL_INTERVAL, &mut over).await.is_ok() {
+            break;
+        }
     }
     for (seat, _) in Seat::BOTH.into_iter().zip(renew_at).filter(|(_, at)| at.is_some()) {
         if let Err(error) = cluster.propose(PauseClocks { room, seat, ms: 0 }, None).await {
@@ -173,6 +185,8 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receive
 
 fn waits_here(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
     let room = machine.room(room).filter(|room| room.is_live() && room.setup.pack.is_stored());
+    // No clock runs before both players are ready.
+    let room = room.filter(|room| room.inputs.len() >= Seat::BOTH.len());
     let session = room.and_then(|room| machine.session(room.seat(seat).session));
     machine.level() >= SCRIPTED_LEVEL && session.is_some_and(|session| session.node == me)
 }
