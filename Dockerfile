@@ -9,6 +9,7 @@ ARG RUNTIME_BASE=debian:bookworm-slim
 
 FROM ${BUILD_BASE} AS build
 WORKDIR /build
+ENV CARGO_PROFILE_RELEASE_LTO=thin
 # Dependencies first, with nothing of ours but the manifests: this layer is built again only when they change.
 COPY Cargo.toml Cargo.lock ./
 COPY raft/Cargo.toml raft/
@@ -19,13 +20,21 @@ COPY storage/Cargo.toml storage/
 COPY rules/Cargo.toml rules/
 COPY rules/maths/Cargo.toml rules/maths/
 COPY chaos/Cargo.toml chaos/
-RUN for crate in . raft raft/machine raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
- && echo 'fn main() {}' | tee src/main.rs > chaos/src/main.rs \
+COPY crates/base/Cargo.toml crates/base/
+COPY crates/battle/Cargo.toml crates/battle/
+COPY crates/config/Cargo.toml crates/config/
+COPY crates/gateway/Cargo.toml crates/gateway/
+COPY crates/node/Cargo.toml crates/node/
+COPY crates/stores/Cargo.toml crates/stores/
+COPY crates/testkit/Cargo.toml crates/testkit/
+RUN for crate in . crates/* raft raft/machine raft/sim storage rules rules/maths chaos; do mkdir -p $crate/src && touch $crate/src/lib.rs; done \
+ && echo 'fn main() {}' | tee src/main.rs src/build.rs > chaos/src/main.rs \
  && cargo build --locked --release --bin serverv2 \
- && rm -rf src raft storage rules chaos
+ && rm -rf src crates raft storage rules chaos
 COPY . .
 # Newer than what stood in their place.
-RUN find src raft storage rules -name '*.rs' -exec touch {} + \
+ARG SERVERV2_COMMIT
+RUN find src crates raft storage rules -name '*.rs' -exec touch {} + \
  && cargo build --locked --release --bin serverv2 \
  && install -D -s target/release/serverv2 /out/bin/serverv2 \
  && mkdir -p /out/data

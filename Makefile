@@ -38,7 +38,7 @@ UNLESS_UNKNOWN = || { status=$$?; [[ $$status == 2 && "$(UNKNOWN)" == fine ]]; }
 BUGS ?=
 PLANTED_TREE := $(abspath $(TARGET_DIR))/planted
 
-.PHONY: help demo test check fix load abuse fuzz bench setup test-rust test-clients conformance mixed compose-test chaos netns-test bugs sim package package-test
+.PHONY: help demo test quick check fix load abuse fuzz bench setup test-rust test-clients conformance mixed compose-test chaos netns-test bugs sim package package-test
 
 help: ## Print what can be made.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -49,6 +49,9 @@ demo: ## Build, then show a battle on three nodes that survives kill -9 of their
 	"$(SERVER)" demo
 
 test: setup test-rust test-clients conformance ## Install what the tests need, then run all of them.
+
+quick: ## Run the unit and script tests of the crates that changed. BASE=main compares with that commit.
+	@bash tests/setup/quick.sh $(BASE)
 
 check: ## Format, lints (those of the tests' scripts, too), licences: reads only.
 	cargo fmt --all --check

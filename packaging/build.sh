@@ -51,7 +51,7 @@ compile() {
         for=(--target "$target")
         built+=/$target
     fi
-    cargo build --locked --release --bin serverv2 "${for[@]}"
+    CARGO_PROFILE_RELEASE_LTO=thin cargo build --locked --release --bin serverv2 "${for[@]}"
     binary=$(realpath "$built/release/serverv2")
 }
 

@@ -11,15 +11,15 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rand::Rng as _;
 use serde_json::{Value as Json, json};
+use serverv2_base::events::{Event, Push};
+use serverv2_base::system::random;
+use serverv2_battle::team::{self, gate};
 use serverv2_machine::{RuleSetChoice, RuleSetId, SessionKey, TicketView, WallTime, WhyWaits};
+use serverv2_node::rest::App;
 use tokio::time::{sleep, timeout};
 use tracing::{debug, info};
 
-use crate::battle::team::{self, gate};
 use crate::client::{ClientError, Socket, list, rest, strongest};
-use crate::events::{Event, Push};
-use crate::rest::App;
-use crate::system::random;
 
 /// How often the queue is looked at.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -10,14 +10,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
-
-use crate::battle::studio;
-use crate::config::{self, Mode, SECRET_FILES, SETTINGS, Settings, Sources};
-use crate::server::shutdown::StopSignal;
-use crate::server::telemetry;
-use crate::system::child::LIFELINE;
-use crate::system::output;
-use crate::system::output::complain;
+use serverv2_base::system::child::LIFELINE;
+use serverv2_base::system::output;
+use serverv2_base::system::output::complain;
+use serverv2_battle::studio;
+use serverv2_config::{self as config, Mode, SECRET_FILES, SETTINGS, Settings, Sources};
+use serverv2_node::server::shutdown::StopSignal;
+use serverv2_node::server::telemetry;
 
 mod advice;
 mod ban;
@@ -39,6 +38,7 @@ mod settings;
 mod several;
 mod shell;
 mod table;
+mod version;
 
 /// The server failed.
 const FAILED: u8 = 1;
@@ -47,6 +47,8 @@ const BAD_SETTINGS: u8 = 2;
 
 const CONFIG: &str = "CONFIG";
 const NODES: &str = "NODES";
+/// Settings that `-h` lists. `--help` lists all.
+const COMMON_SETTINGS: [&str; 4] = ["PORT", "DATA_DIR", "PACKS_DIR", "LOG_LEVEL"];
 /// Widest line of the help.
 const HELP_WIDTH: usize = 110;
 /// Most nodes of `dev`; PEERS takes no more.
@@ -56,7 +58,7 @@ const NODES_MAX: i64 = 7;
 const LAST_WORDS_PATIENCE: Duration = Duration::from_secs(2);
 
 /// The program.
-pub fn main() -> ExitCode {
+pub(crate) fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|word| word == studio::RUNNER) {
         return run_rules();
     }
@@ -146,7 +148,8 @@ fn command() -> Command {
         );
     Command::new("serverv2")
         .about("A battle server: players queue, are paired and fight, and no acknowledged turn is lost.")
-        .version(env!("CARGO_PKG_VERSION"))
+        .version(version::SHORT)
+        .long_version(version::LONG.as_str())
         .subcommand_required(true)
         .arg_required_else_help(true)
         // Wider lines are hard to read.
@@ -220,8 +223,12 @@ fn with_settings(mode: Mode, command: Command) -> Command {
             .long(setting.flag)
             .value_name("VALUE")
             .allow_negative_numbers(true)
-            .help(setting.explain(mode))
-            .help_heading(setting.section);
+            .help(setting.summary())
+            .long_help(setting.explain(mode))
+            .hide_short_help(!COMMON_SETTINGS.contains(&setting.name))
+            .help_heading(
+                Some(setting.section).filter(|_| !COMMON_SETTINGS.contains(&setting.name)),
+            );
         let flag = match setting.short {
             Some(letter) => flag.short(letter),
             None => flag,
@@ -242,9 +249,11 @@ fn with_settings(mode: Mode, command: Command) -> Command {
                 "A file that holds {} and nothing else.\n[env: {}] [default: none]",
                 file.of, file.name
             ))
+            .hide_short_help(true)
             .help_heading(section.unwrap_or_default())
     });
-    command.arg(config).arg(lifeline).args(flags).args(files).next_line_help(true)
+    let command = command.arg(config).arg(lifeline).args(flags).args(files);
+    command.after_help("Use --help to list all settings.").after_long_help("")
 }
 
 fn serve(mode: Mode, flags: &ArgMatches) -> ExitCode {
@@ -321,6 +330,18 @@ mod tests {
                 assert!(help.contains(&format!("[env: {}] [default: ", setting.name)));
             }
             assert!(help.contains("[default: 8102] [allowed: a whole number from 0 to 65535"));
+        }
+    }
+
+    #[test]
+    fn short_help_of_every_command_fits_one_screen() {
+        let mut root = command();
+        root.build();
+        let mut commands = vec![root];
+        while let Some(mut command) = commands.pop() {
+            let help = command.render_help().to_string();
+            assert!(help.lines().count() <= 40, "{help}");
+            commands.extend(command.get_subcommands().cloned());
         }
     }
 

@@ -19,12 +19,13 @@ mod transcript;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use serverv2_node::server::shutdown::StopSignal;
+
 use self::cluster::{Cluster, DataFolder, NODES, eventually};
 use self::crash::{Crash, Return};
 use self::player::{Ending, Player};
 use self::transcript::Transcript;
 use crate::client::ClientError;
-use crate::server::shutdown::StopSignal;
 
 /// Longest time for the whole show, on a very slow machine; it takes a few seconds on others.
 const SHOW_MAX: Duration = Duration::from_secs(180);
@@ -35,7 +36,7 @@ const TURNS_WITHOUT: u64 = 2;
 
 /// Why the show did not end as it should.
 #[derive(Debug, thiserror::Error)]
-pub enum DemoError {
+pub(crate) enum DemoError {
     /// Something of the surroundings failed.
     #[error("{doing}: {reason}")]
     Failed {
@@ -77,7 +78,7 @@ impl DemoError {
 }
 
 /// Plays the show and tells it on standard output.
-pub async fn run() -> Result<(), DemoError> {
+pub(crate) async fn run() -> Result<(), DemoError> {
     let mut signal =
         StopSignal::listen().map_err(|e| DemoError::failed("listen for signals")(&e))?;
     let folder = DataFolder::make()?;

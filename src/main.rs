@@ -1,7 +1,14 @@
-//! The program `serverv2`; see [`serverv2::cli`].
+//! The `serverv2` program: the command line, the demo, and the bots that a node can start.
+//!
+//! The server itself is in the crates under `crates/`; see `ARCHITECTURE.md`.
+
+mod bots;
+mod cli;
+mod client;
+mod demo;
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    serverv2::cli::main()
+    cli::main()
 }

@@ -124,7 +124,7 @@ fn what_the_dockerfile_copies_is_enough_for_each_of_its_calls_of_cargo() {
 fn what_sources_include_reaches_the_build() {
     let context = context();
     let mut folders: Vec<PathBuf> =
-        ["src", "raft/src", "raft/machine/src", "storage/src"].map(PathBuf::from).into();
+        ["src", "crates", "raft/src", "raft/machine/src", "storage/src"].map(PathBuf::from).into();
     let mut seen = 0;
     while let Some(folder) = folders.pop() {
         for entry in fs::read_dir(root().join(&folder)).expect("read a folder") {
@@ -139,7 +139,9 @@ fn what_sources_include_reaches_the_build() {
             // Folders of files that become a part of the binary stand from the root.
             for folder in text.split("#[folder = \"").skip(1).filter_map(|it| it.split('"').next())
             {
-                let is_there = context.iter().any(|allowed| Path::new(folder).starts_with(allowed));
+                let is_there = context.iter().any(|allowed| {
+                    Path::new(folder.trim_start_matches("../")).starts_with(allowed)
+                });
                 assert!(is_there, "{} embeds {folder}", path.display());
                 seen += 1;
             }

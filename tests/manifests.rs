@@ -4,8 +4,15 @@ use std::fs;
 use std::path::Path;
 
 /// Crates of this workspace, with the folders of their code. The simulation compiles `raft/src` once more.
-const CRATES: [(&str, &[&str]); 6] = [
+const CRATES: [(&str, &[&str]); 13] = [
     (".", &["src", "tests"]),
+    ("crates/base", &["crates/base/src"]),
+    ("crates/battle", &["crates/battle/src"]),
+    ("crates/config", &["crates/config/src"]),
+    ("crates/gateway", &["crates/gateway/src"]),
+    ("crates/node", &["crates/node/src"]),
+    ("crates/stores", &["crates/stores/src"]),
+    ("crates/testkit", &["crates/testkit/src"]),
     ("chaos", &["chaos/src"]),
     ("raft", &["raft/src", "raft/tests", "raft/benches"]),
     ("raft/machine", &["raft/machine/src", "raft/machine/tests"]),

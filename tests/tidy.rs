@@ -43,10 +43,14 @@ impl Source {
     }
 }
 
+fn is_server_source(path: &str) -> bool {
+    path.starts_with("src/") || path.starts_with("crates/")
+}
+
 fn sources() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut found = Vec::new();
-    for folder in ["src", "raft", "storage", "tests", "chaos"] {
+    for folder in ["src", "crates", "raft", "storage", "tests", "chaos"] {
         walk(root, &root.join(folder), &mut found);
     }
     assert!(found.len() > 10, "the sources are where this test looks for them");
@@ -136,8 +140,8 @@ fn event_names_stand_in_one_file() {
     let mut found = Vec::new();
     // The demo is a client, and clients of ours share nothing with the server.
     let server = |path: &str| {
-        path.starts_with("src/")
-            && path != "src/events.rs"
+        is_server_source(path)
+            && path != "crates/base/src/events.rs"
             && !path.starts_with("src/demo")
             && !path.ends_with("/tests.rs")
     };
@@ -148,7 +152,7 @@ fn event_names_stand_in_one_file() {
             }
         }
     }
-    none("event names belong in src/events.rs", &found);
+    none("event names belong in crates/base/src/events.rs", &found);
 }
 
 #[test]
@@ -157,14 +161,14 @@ fn every_route_is_described_where_it_is_handled() {
     // themselves, what a starting node answers at some of the same paths, the control socket, and pages with what they ask
     // for.
     let apart = [
-        "src/rest/docs.rs",
-        "src/rest/starting.rs",
-        "src/control/routes.rs",
-        "src/control/starting.rs",
-        "src/operator.rs",
-        "src/console.rs",
-        "src/workbench.rs",
-        "src/rest/play.rs",
+        "crates/node/src/rest/docs.rs",
+        "crates/node/src/rest/starting.rs",
+        "crates/node/src/control/routes.rs",
+        "crates/node/src/control/starting.rs",
+        "crates/node/src/operator.rs",
+        "crates/node/src/pages/console.rs",
+        "crates/node/src/pages/workbench.rs",
+        "crates/node/src/pages/play.rs",
     ];
     let ways = [
         ".route(",
@@ -174,7 +178,7 @@ fn every_route_is_described_where_it_is_handled() {
         "OpenApiRouter::from",
     ];
     let mut found = Vec::new();
-    let server = |path: &str| path.starts_with("src/") && !apart.contains(&path);
+    let server = |path: &str| is_server_source(path) && !apart.contains(&path);
     for source in sources().iter().filter(|source| server(&source.path)) {
         for (number, line) in source.lines() {
             for way in ways.iter().filter(|way| line.contains(**way)) {
@@ -187,7 +191,8 @@ fn every_route_is_described_where_it_is_handled() {
 
 #[test]
 fn each_engine_is_named_by_one_crate() {
-    let owners = [("openraft::", "raft/"), ("sled::", "storage/"), ("socketioxide::", "src/")];
+    let owners =
+        [("openraft::", "raft/"), ("sled::", "storage/"), ("socketioxide::", "crates/gateway/")];
     let mut found = Vec::new();
     for source in sources() {
         for (number, line) in source.lines() {
@@ -306,26 +311,26 @@ fn what_the_page_of_failures_says_is_shown_by_a_test_is() {
 
 /// Errors with which a server refuses to start, or ends.
 const ENDS: &[&str] = &[
-    "src/auth/secret.rs",
-    "src/battle/engines.rs",
+    "crates/stores/src/credentials/secret.rs",
+    "crates/battle/src/engines.rs",
     "src/cli/serve.rs",
     "src/cli/several.rs",
-    "src/mail.rs",
-    "src/records/postgres/migrations.rs",
-    "src/redis/mirror.rs",
-    "src/server/start.rs",
+    "crates/node/src/mail.rs",
+    "crates/stores/src/records/postgres/migrations.rs",
+    "crates/stores/src/redis/mirror.rs",
+    "crates/node/src/server/start.rs",
     "raft/src/types/error.rs",
     "storage/src/error.rs",
 ];
 
 /// Where codes for clients and operators come from.
 const CODES: &[&str] = &[
-    "src/battle/team.rs",
-    "src/console.rs",
-    "src/control",
-    "src/gateway",
-    "src/operator",
-    "src/rest",
+    "crates/battle/src/team.rs",
+    "crates/node/src/pages/console.rs",
+    "crates/node/src/control",
+    "crates/gateway/src/socketio",
+    "crates/node/src/operator",
+    "crates/node/src/rest",
     "raft/machine/src/applied.rs",
     "raft/src/types/members.rs",
 ];
@@ -337,7 +342,7 @@ fn whatever_wakes_somebody_is_explained() {
     // A text may go on in the next line there.
     let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
     let is_server = |path: &str| {
-        let ours = ["src/", "raft/src/", "raft/machine/src/", "storage/src/"];
+        let ours = ["src/", "crates/", "raft/src/", "raft/machine/src/", "storage/src/"];
         ours.iter().any(|folder| path.starts_with(folder)) && !path.contains("tests")
     };
     let (mut missing, mut seen) = (Vec::new(), 0);

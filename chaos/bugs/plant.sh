@@ -7,7 +7,7 @@ to=$(mkdir -p "$1" && cd "$1" && pwd)
 cd "$(dirname "$0")/../.."
 rm -rf "${to:?}"/*
 tar --exclude=node_modules --exclude=.venv --exclude=target -c Cargo.toml Cargo.lock rust-toolchain.toml \
-    src raft storage rules examples chaos tests web | tar -x -C "$to"
+    src crates raft storage rules examples chaos tests web | tar -x -C "$to"
 cd "$to"
 # Another version, or cargo takes what is built of the copy for what is built of the sources.
 perl -0pi -e 's/(\[workspace\.package\]\nversion = "[^"]*)/$1-planted/' Cargo.toml

@@ -194,7 +194,7 @@ fn write_head(order: &Order, plan: &Plan, make: &Make, history: &History) {
 
 /// What the binary says that it is.
 fn version_of(binary: &Path) -> String {
-    let said = std::process::Command::new(binary).arg("--version").output();
+    let said = std::process::Command::new(binary).arg("-V").output();
     let said = said.map(|said| String::from_utf8_lossy(&said.stdout).trim().to_owned());
     said.unwrap_or_default()
 }

@@ -35,7 +35,7 @@ use crate::types::{LogId, SnapshotMeta};
 
 const MAGIC: &[u8; 8] = b"SV2BACKP";
 /// The newest format that this build reads, and the one it writes.
-const FORMAT: u32 = 1;
+pub const FORMAT: u32 = 1;
 /// Bytes of what is said about a backup.
 const ABOUT_BYTES_MAX: u32 = 64 * 1024;
 /// Bytes of a piece.

@@ -83,6 +83,14 @@ pub use types::error::{Missing, ProposeError, StartError, StopReason};
 pub use types::members::{Change, Changed, MemberView, MembersView, Unchanged};
 pub use types::status::{SavedVote, Status};
 
+/// Versions of the data directory, backup and peer protocol formats that this build supports.
+pub mod formats {
+    pub use serverv2_storage::DATA_DIR_FORMAT as DATA_DIR;
+
+    pub use crate::backup::FORMAT as BACKUP;
+    pub use crate::types::versions::{PROTOCOL_MAX, PROTOCOL_MIN};
+}
+
 /// What is taken of peers, and of who says to be one: for the page that tells it.
 pub mod limits {
     pub use crate::node::server::{CONNECTIONS_MAX, HANDSHAKE_PATIENCE, STRANGERS_MAX};

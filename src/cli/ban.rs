@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
+use serverv2_base::system::output::say;
+use serverv2_gateway::auth::bans::{BAN_LONGEST, Bans};
+use serverv2_node::control::client::ControlError;
+use serverv2_node::operator::{Done, WantedBan, Whom};
 
 use super::operate::{Target, is_json, told, with_target};
 use super::table::table;
-use crate::bans::{BAN_LONGEST, Bans};
-use crate::control::client::ControlError;
-use crate::operator::{Done, WantedBan, Whom};
-use crate::system::output::say;
 
 const WHOM: &str = "WHOM";
 const REASON: &str = "REASON";

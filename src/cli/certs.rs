@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
+use serverv2_base::certificates::issue::{self, AUTHORITY_KEY, IssueError};
 
 use super::operate::{failed, json_flag, told};
-use crate::certificates::issue::{self, AUTHORITY_KEY, IssueError};
 
 const DIR: &str = "DIR";
 const NODE: &str = "NODE";

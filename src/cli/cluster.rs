@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
+use serverv2_base::system::output::say;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::control::{ChangeOrder, ClusterState};
 use serverv2_raft::{Change, Changed, MemberView, MembersView};
 
 use super::operate::{self, Target, is_json, told, with_target};
 use super::table::table as lines;
-use crate::control::client::ControlError;
-use crate::control::{ChangeOrder, ClusterState};
-use crate::system::output::say;
 
 const NODE: &str = "NODE";
 /// What the node may take beyond the time that it was given.

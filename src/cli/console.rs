@@ -2,13 +2,13 @@
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
+use serverv2_base::system::output::say;
+use serverv2_base::system::user::operator;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::control::{ConsolePass, WantedPass};
+use serverv2_stores::credentials::Role;
 
 use super::operate::{Target, is_json};
-use crate::auth::Role;
-use crate::control::client::ControlError;
-use crate::control::{ConsolePass, WantedPass};
-use crate::system::output::say;
-use crate::system::user::operator;
 
 const READ_ONLY: &str = "READ_ONLY";
 const HOURS: &str = "HOURS";

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use clap::{ArgMatches, Command};
 use hyper::Method;
+use serverv2_base::system::output::complain;
+use serverv2_node::control::client::{ControlError, Node};
+use serverv2_node::control::{ClusterState, NodeState};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::operate::{Target, told};
-use crate::control::client::{ControlError, Node};
-use crate::control::{ClusterState, NodeState};
-use crate::system::output::complain;
 
 /// Pause between two looks at a node that drains.
 const LOOK_PERIOD: Duration = Duration::from_millis(200);

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use clap::{Arg, ArgMatches, Command, value_parser};
 use hyper::Method;
 use serde_json::Value as Json;
+use serverv2_base::system::output::say;
+use serverv2_battle::recording::RECORD_KEY;
+use serverv2_node::control::client::ControlError;
 
 use super::operate::Target;
-use crate::battle::recording::RECORD_KEY;
-use crate::control::client::ControlError;
-use crate::system::output::say;
 
 const OUTPUT: &str = "OUTPUT";
 

@@ -11,16 +11,16 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
+use serverv2_base::system::output::complain;
+use serverv2_base::text::time::zulu;
 use serverv2_machine::{NodeId, WallTime};
+use serverv2_node::control::client::ControlError;
+use serverv2_node::control::{ActivePack, LevelsState, WantedPack};
 use serverv2_raft::{BackupAbout, Standing};
 
 use super::BAD_SETTINGS;
 use super::operate::{self, Target, failed, told};
 use super::progress::Progress;
-use crate::control::client::ControlError;
-use crate::control::{ActivePack, LevelsState, WantedPack};
-use crate::system::output::complain;
-use crate::text::time::zulu;
 
 const TO: &str = "TO";
 const FROM: &str = "FROM";

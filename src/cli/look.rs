@@ -8,13 +8,15 @@ use hyper::Method;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
+use serverv2_base::system::output::say;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::operator::{
+    BattleRow, Battles, Done, PlayerAbout, Players, Queue, RoomRow, Rooms,
+};
 
 use super::operate::{self, Target, is_json, told, with_target};
 use super::table::{table, time};
 use super::{export, personal, player};
-use crate::control::client::ControlError;
-use crate::operator::{BattleRow, Battles, Done, PlayerAbout, Players, Queue, RoomRow, Rooms};
-use crate::system::output::say;
 
 const ID: &str = "ID";
 const SEARCH: &str = "SEARCH";

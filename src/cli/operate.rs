@@ -11,13 +11,13 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
+use serverv2_base::system::output::{complain, say};
+use serverv2_config::{self as config, BadSettings, SETTINGS, Settings, Sources};
+use serverv2_node::control::client::{ControlError, Node};
+use serverv2_node::control::running_below;
 
 use super::advice::AFTER_LIMIT;
 use super::{CONFIG, FAILED, refused};
-use crate::config::{self, BadSettings, SETTINGS, Settings, Sources};
-use crate::control::client::{ControlError, Node};
-use crate::control::running_below;
-use crate::system::output::{complain, say};
 
 pub(super) const DATA_DIR: &str = "DATA_DIR";
 /// Where the data of an installed server is.

@@ -6,12 +6,12 @@ use std::path::PathBuf;
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
+use serverv2_base::system::output::say;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::operator::{Erased, PlayerAbout};
 
 use super::look::named;
 use super::operate::{Target, is_json, told, with_target};
-use crate::control::client::ControlError;
-use crate::operator::{Erased, PlayerAbout};
-use crate::system::output::say;
 
 const OUTPUT: &str = "OUTPUT";
 const YES: &str = "YES";

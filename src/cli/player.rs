@@ -2,14 +2,14 @@
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
+use serverv2_base::system::output::plain;
+use serverv2_node::control::client::ControlError;
+use serverv2_node::operator::{Done, Other, PlayerAbout};
+use serverv2_node::rest::Explained;
 
 use super::look::named;
 use super::operate::{Target, told, with_target};
 use super::table::{table, time};
-use crate::control::client::ControlError;
-use crate::operator::{Done, Other, PlayerAbout};
-use crate::rest::Explained;
-use crate::system::output::plain;
 
 const OTHER: &str = "OTHER";
 

@@ -5,8 +5,7 @@ use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-
-use crate::system::output::say_styled;
+use serverv2_base::system::output::say_styled;
 
 /// Pause between two writings.
 const PACE: Duration = Duration::from_millis(200);

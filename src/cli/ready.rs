@@ -3,11 +3,11 @@
 
 use clap::{ArgMatches, Command};
 use hyper::Method;
+use serverv2_gateway::health::State;
+use serverv2_node::control::NodeState;
+use serverv2_node::control::client::ControlError;
 
 use super::operate::{Target, told};
-use crate::control::NodeState;
-use crate::control::client::ControlError;
-use crate::health::State;
 
 pub(super) fn command() -> Command {
     Command::new("ready").about(

@@ -6,12 +6,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
+use serverv2_base::system::output::complain;
+use serverv2_battle::studio::{self, pack};
 use serverv2_rules::author::{self, Check, CreateError, Recorded, Replay, Test};
 use serverv2_rules::{Limits, Pool};
 
 use super::{BAD_SETTINGS, FAILED};
-use crate::battle::studio::{self, pack};
-use crate::system::output::complain;
 
 const DIR: &str = "DIR";
 const FILE: &str = "FILE";

@@ -4,7 +4,26 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 
 use axum::Router;
+use serverv2_base::certificates::{CertificateError, PublicTls};
+use serverv2_base::system::open_files;
+use serverv2_base::system::output;
+use serverv2_base::system::service::{self, Told};
+use serverv2_config::addresses::reachable;
+use serverv2_config::{Mode, Settings};
+use serverv2_gateway::health::{LocalCondition, LocalReadiness, State};
+use serverv2_gateway::net::{Entrance, LocalConnections};
+use serverv2_node::balance::agent;
+use serverv2_node::control::{self, Callers, ControlSocket, WantedPass};
+use serverv2_node::operator::{Desk, History};
+use serverv2_node::pages::console;
+use serverv2_node::pages::workbench;
+use serverv2_node::rest::App;
+use serverv2_node::server::run::{run_with, serve_until, while_starting};
+use serverv2_node::server::shutdown::StopSignal;
+use serverv2_node::server::{self, AppError};
+use serverv2_node::traces;
 use serverv2_raft::{StartError, StopReason};
+use serverv2_stores::credentials::Role;
 use tokio::net::TcpListener;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinHandle;
@@ -12,23 +31,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
 use super::advice::{AFTER_LIMIT, after_listen};
-use crate::addresses::reachable;
-use crate::auth::Role;
-use crate::balance::agent;
-use crate::certificates::{CertificateError, PublicTls};
-use crate::config::{Mode, Settings};
-use crate::control::{self, Callers, ControlSocket, WantedPass};
-use crate::health::{LocalCondition, LocalReadiness, State};
-use crate::net::{Entrance, LocalConnections};
-use crate::operator::{Desk, History};
-use crate::rest::App;
-use crate::server::run::{run_with, while_starting};
-use crate::server::shutdown::StopSignal;
-use crate::server::{self, AppError};
-use crate::system::open_files;
-use crate::system::output;
-use crate::system::service::{self, Told};
-use crate::{bots, console, traces, workbench};
+use crate::bots;
 
 /// How long the way into the console is open that `dev` prints.
 const DEV_PASS_HOURS: u64 = 12;
@@ -150,7 +153,10 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let announced = tokio::spawn(announce(app.clone(), bound));
     let mut beside = Router::new();
     match consoles {
-        Some(listener) => drop(tokio::spawn(console::serve(listener, desk))),
+        Some(listener) => drop(tokio::spawn(async move {
+            let (service, connections) = console::standalone(&desk);
+            serve_until(&listener, &connections, &service, std::future::pending()).await;
+        })),
         None if app.settings.pages.console => beside = console::router(&desk),
         None => {}
     }

@@ -4,12 +4,12 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use serde_json::json;
+use serverv2_base::system::output::say;
+use serverv2_config::{self as config, BadSettings, Mode, Shown};
 
 use super::operate::{failed, is_json, json_flag, told};
 use super::table::table;
 use super::{BAD_SETTINGS, refused, sources, with_settings};
-use crate::config::{self, BadSettings, Mode, Shown};
-use crate::system::output::say;
 
 const FOR_DEV: &str = "FOR_DEV";
 const GIVEN: &str = "GIVEN";

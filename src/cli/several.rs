@@ -12,21 +12,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::json;
+use serverv2_base::system::child;
+use serverv2_base::system::child::{ChildServer, Stream};
+use serverv2_base::system::output;
+use serverv2_base::system::output::say;
+use serverv2_base::system::ports::ReservedPort;
+use serverv2_base::system::random;
+use serverv2_config::{SECRET_FILES, SETTINGS, Settings};
+use serverv2_node::pages::workbench;
+use serverv2_node::server::shutdown::StopSignal;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::advice::AFTER_LIMIT;
-use crate::config::{SECRET_FILES, SETTINGS, Settings};
-use crate::server::shutdown::StopSignal;
-use crate::system::child;
-use crate::system::child::{ChildServer, Stream};
-use crate::system::output;
-use crate::system::output::say;
-use crate::system::ports::ReservedPort;
-use crate::system::random;
-use crate::workbench;
 
 /// Pause before a node that died is started again.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);

@@ -5,9 +5,9 @@ use std::process::ExitCode;
 
 use clap::{Arg, ArgMatches, Command, value_parser};
 use clap_complete::Shell;
+use serverv2_base::system::output::{complain, say_styled};
 
 use super::FAILED;
-use crate::system::output::{complain, say_styled};
 
 const SHELL: &str = "SHELL";
 const TO: &str = "TO";

@@ -3,9 +3,8 @@
 //! Names are of players: nothing in them moves the terminal or ends a line, and Chinese characters count as the two
 //! columns that they take.
 
+use serverv2_base::system::output::plain;
 use unicode_width::UnicodeWidthStr as _;
-
-use crate::system::output::plain;
 
 /// Widest cell; what is longer is cut.
 const CELL_MAX: usize = 60;

@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serverv2_base::system::child;
+use serverv2_base::system::child::{ChildServer, Stream};
+use serverv2_base::system::ports::ReservedPort;
+use serverv2_config::{SECRET_FILES, SETTINGS};
 
 use super::DemoError;
 use super::transcript::Transcript;
 use crate::client::get;
-use crate::config::{SECRET_FILES, SETTINGS};
-use crate::system::child;
-use crate::system::child::{ChildServer, Stream};
-use crate::system::ports::ReservedPort;
 
 /// The nodes, by their ids.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
@@ -31,7 +31,7 @@ pub(super) struct DataFolder(Option<PathBuf>);
 impl DataFolder {
     pub(super) fn make() -> Result<Self, DemoError> {
         let path = std::env::temp_dir()
-            .join(format!("serverv2-demo-{}", crate::system::random::nano_id()));
+            .join(format!("serverv2-demo-{}", serverv2_base::system::random::nano_id()));
         std::fs::create_dir(&path).map_err(|e| DemoError::failed("make a temporary folder")(&e))?;
         Ok(Self(Some(path)))
     }
@@ -90,7 +90,7 @@ impl Cluster {
             places.insert(node, Place { http: take()?, peers: take()? });
         }
         let secrets = ["JWT_SECRET", "CLUSTER_SECRET"]
-            .map(|name| (name, crate::system::random::nano_id().to_string()));
+            .map(|name| (name, serverv2_base::system::random::nano_id().to_string()));
         let mut cluster = Self {
             folder: folder.to_owned(),
             places,

@@ -77,7 +77,7 @@ impl Player {
         rest("PUT", &format!("{base}/api/v1/auth/update-player-name"), &rename).await?;
         transcript.player(name, &format!("is guest {id}, connects to node {at}"));
         transcript.call(&id, name);
-        let session = crate::system::random::nano_id().to_string();
+        let session = serverv2_base::system::random::nano_id().to_string();
         transcript.call(&format!(":{session}"), "");
         let socket = Socket::connect(&base, (&id, &session), None).await?;
         Ok(Self {
@@ -102,7 +102,7 @@ impl Player {
     /// Joins the queue with a team of the starter pack.
     pub(super) async fn queue(&mut self) -> Result<(), DemoError> {
         let player = self.id.parse().map_err(|e| DemoError::failed("read the guest's id")(&e))?;
-        let team = crate::battle::starter::sample_team(player, self.name, self.variant);
+        let team = serverv2_battle::starter::sample_team(player, self.name, self.variant);
         self.socket.ask("joinMatchmaking", Some(&team)).await?;
         self.tell("joinMatchmaking: QUEUED");
         Ok(())

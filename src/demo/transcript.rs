@@ -7,9 +7,9 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 use serde_json::Value as Json;
+use serverv2_base::system::output::{plain, say};
 
 use super::ledger::Ledger;
-use crate::system::output::{plain, say};
 
 /// Prints lines in the order in which they happen, each with its time.
 #[derive(Clone)]
@@ -73,7 +73,7 @@ impl Transcript {
     /// A line of a node's log: printed if it tells first what the replicated log decided.
     pub(super) fn node_line(&self, node: u64, line: &str) {
         let Ok(entry) = serde_json::from_str::<Json>(line) else { return };
-        if entry["target"] != crate::gateway::dispatcher::TRANSCRIPT {
+        if entry["target"] != serverv2_gateway::socketio::dispatcher::TRANSCRIPT {
             return;
         }
         let (Some(index), Some(text)) = (entry["raft.index"].as_u64(), entry["message"].as_str())

@@ -19,7 +19,7 @@ use crate::files;
 use crate::undertaking::Undertaking;
 
 /// The newest format of a data folder that this code reads, and the one it writes.
-const FORMAT: u32 = 2;
+pub const FORMAT: u32 = 2;
 /// The first one: its log is a database ([`crate::former`]).
 const FORMER: u32 = 1;
 const MAGIC: &str = "serverv2-data";

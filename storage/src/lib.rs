@@ -58,6 +58,7 @@ mod witness;
 
 pub use durable::Done;
 pub use error::StorageError;
+pub use header::FORMAT as DATA_DIR_FORMAT;
 pub use header::{Folder, FolderId};
 pub use histogram::{Durations, HistogramCounts, Sizes};
 pub use log_store::{LogStore, Purged, Record};

@@ -9,13 +9,13 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Instant;
 
-use serverv2::battle::delta::Delta;
-use serverv2::battle::engine::{Battle, BattleEngine, Call, Sink, Viewer, Visible};
-use serverv2::battle::message::Message;
-use serverv2::battle::starter::sample_team_from;
-use serverv2::battle::team::normalize;
-use serverv2::battle::view::BattleView;
-use serverv2::battle::{BuiltinEngine, Pack};
+use serverv2_battle::delta::Delta;
+use serverv2_battle::engine::{Battle, BattleEngine, Call, Sink, Viewer, Visible};
+use serverv2_battle::message::Message;
+use serverv2_battle::starter::sample_team_from;
+use serverv2_battle::team::normalize;
+use serverv2_battle::view::BattleView;
+use serverv2_battle::{BuiltinEngine, Pack};
 use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, SetupSeat, WallTime};
 
 const LOADS: u32 = 50;

@@ -20,15 +20,15 @@ use flate2::Compression;
 use flate2::write::DeflateEncoder;
 use http_body_util::BodyExt;
 use serde_json::{Value, json};
-use serverv2::battle::engines::Engines;
-use serverv2::config::{self, Mode, Sources};
-use serverv2::health::LocalReadiness;
-use serverv2::net::LocalConnections;
-use serverv2::server;
+use serverv2_battle::engines::Engines;
+use serverv2_config::{self as config, Mode, Sources};
+use serverv2_gateway::health::LocalReadiness;
+use serverv2_gateway::net::LocalConnections;
 use serverv2_machine::{
     ActivatePack, Blob, Clocks, CreatePlayer, Digest, EndBattle, EndReason, JoinQueue, NanoId,
     NodeId, OpenSession, Outcome, PlayerId, Rendered, Seat, SessionKey, SetReports, StoreReport,
 };
+use serverv2_node::server;
 use serverv2_raft::{Cluster, NodeConfig};
 use tower::ServiceExt;
 

@@ -109,7 +109,7 @@ fn files(folder: &Path, found: &mut Vec<PathBuf>) {
 fn each_limit_is_tried() {
     let (rows, mut paths) = (rows(), Vec::new());
     assert!(rows.len() > 60, "the tables are where this test looks for them");
-    for folder in ["src", "raft", "rules/src", "tests/it"] {
+    for folder in ["src", "crates", "raft", "rules/src", "tests/it"] {
         files(&root().join(folder), &mut paths);
     }
     let is_code = |path: &&PathBuf| path.extension().is_some_and(|it| it == "rs");

@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use serverv2_machine::Entry;
 
 /// The peer protocols of this build.
-const PROTOCOL_MIN: u32 = 1;
+pub const PROTOCOL_MIN: u32 = 1;
 /// Raised with each new message that is sent without being asked for.
-const PROTOCOL_MAX: u32 = 3;
+pub const PROTOCOL_MAX: u32 = 3;
 
 /// What a build speaks and knows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -60,7 +60,7 @@ async fn each_action_and_command_is_heard_of_whom_its_page_says() {
         fs::set_permissions(path, Permissions::from_mode(0o777)).expect("it is ours");
     }
     let mut found = BTreeSet::new();
-    routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut found);
+    routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/node/src"), &mut found);
     let mut found = Vec::from_iter(found);
     found.sort_by_key(|(route, _)| route == "/v1/drain");
 

@@ -11,7 +11,7 @@ use crate::harness::{Duel, Fighter};
 
 /// The starter pack with other numbers, under another name.
 fn spring(folder: &Path) {
-    let starter = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/battle/packs/starter");
+    let starter = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/battle/src/packs/starter");
     let pack = folder.join("spring");
     fs::create_dir(&pack).expect("make it");
     for item in fs::read_dir(starter).expect("list it").flatten() {

@@ -1,0 +1,72 @@
+//! What else than its signature is read from a server's certificate.
+
+use std::time::Duration;
+
+use sha2::{Digest, Sha256, Sha384, Sha512};
+use x509_cert::Certificate;
+use x509_cert::der::asn1::{PrintableStringRef, Utf8StringRef};
+use x509_cert::der::oid::ObjectIdentifier;
+use x509_cert::der::{Decode, Tag, Tagged};
+
+const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
+const OTHER_NAMES: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
+
+/// The hash by which a password's proof is bound to this certificate (RFC 5929, section 4.1).
+pub fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
+    let parsed = Certificate::from_der(certificate).ok()?;
+    Some(match parsed.signature_algorithm.oid.to_string().as_str() {
+        // RSA and ECDSA with SHA-384, and with SHA-512.
+        "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
+        "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
+        // The same with SHA-256, and with MD5 and SHA-1, in whose place it stands.
+        "1.2.840.113549.1.1.11"
+        | "1.2.840.10045.4.3.2"
+        | "1.2.840.113549.1.1.4"
+        | "1.2.840.113549.1.1.5"
+        | "1.2.840.10045.4.1" => Sha256::digest(certificate).to_vec(),
+        // For others it isn't defined.
+        _ => return None,
+    })
+}
+
+/// Whether the certificate is valid at this time since 1970.
+pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
+    Certificate::from_der(certificate).is_ok_and(|certificate| {
+        let validity = certificate.tbs_certificate.validity;
+        (validity.not_before.to_unix_duration()..=validity.not_after.to_unix_duration())
+            .contains(&now)
+    })
+}
+
+/// Whether a certificate that has no other names is made out to this one, as old recipes do it.
+pub(super) fn is_called(certificate: &[u8], host: &str) -> bool {
+    let Ok(certificate) = Certificate::from_der(certificate) else { return false };
+    let body = certificate.tbs_certificate;
+    let mut extensions = body.extensions.iter().flatten();
+    if extensions.any(|extension| extension.extn_id == OTHER_NAMES) {
+        return false;
+    }
+    let mut names = body.subject.0.iter().flat_map(|part| part.0.iter());
+    names.any(|name| {
+        let value = match name.value.tag() {
+            _ if name.oid != COMMON_NAME => return false,
+            Tag::Utf8String => name.value.decode_as::<Utf8StringRef<'_>>().map(|it| it.as_str()),
+            Tag::PrintableString => {
+                name.value.decode_as::<PrintableStringRef<'_>>().map(|it| it.as_str())
+            }
+            _ => return false,
+        };
+        value.is_ok_and(|value| fits(value, host))
+    })
+}
+
+/// A star stands for the first part of a name.
+fn fits(name: &str, host: &str) -> bool {
+    match name.strip_prefix("*.") {
+        Some(domain) => {
+            let parent = host.split_once('.').map(|(_, parent)| parent);
+            domain.contains('.') && parent.is_some_and(|parent| parent.eq_ignore_ascii_case(domain))
+        }
+        None => name.eq_ignore_ascii_case(host),
+    }
+}

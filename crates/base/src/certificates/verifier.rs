@@ -1,0 +1,113 @@
+//! Who a database or a mail relay is, as far as somebody wants to know.
+
+use std::sync::Arc;
+
+use tokio_rustls::rustls::client::WebPkiServerVerifier;
+use tokio_rustls::rustls::client::danger::{
+    HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier,
+};
+use tokio_rustls::rustls::client::verify_server_name;
+use tokio_rustls::rustls::crypto::{
+    CryptoProvider, verify_tls12_signature, verify_tls13_signature,
+};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::server::ParsedCertificate;
+use tokio_rustls::rustls::{
+    CertificateError, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
+};
+
+use super::fields;
+
+/// What is looked at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Check {
+    Nothing,
+    /// Who vouches for it.
+    Authority,
+    /// That, and whether it is the host that was asked for.
+    Name,
+    /// The same, but of a certificate that is trusted as it is nothing more is asked.
+    NameUnlessOwn,
+}
+
+/// See the module's text.
+#[derive(Debug)]
+pub struct Verifier {
+    provider: Arc<CryptoProvider>,
+    authorities: Option<Arc<WebPkiServerVerifier>>,
+    /// Certificates that are trusted as they are: a server may have one that it has signed itself.
+    own: Vec<CertificateDer<'static>>,
+    check: Check,
+}
+
+impl Verifier {
+    pub fn new(
+        provider: Arc<CryptoProvider>,
+        roots: RootCertStore,
+        own: Vec<CertificateDer<'static>>,
+        check: Check,
+    ) -> Self {
+        let roots = Arc::new(roots);
+        let authorities = WebPkiServerVerifier::builder_with_provider(roots, provider.clone());
+        Self { provider, authorities: authorities.build().ok(), own, check }
+    }
+}
+
+impl ServerCertVerifier for Verifier {
+    fn verify_server_cert(
+        &self,
+        server: &CertificateDer<'_>,
+        between: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let is_own = self.own.iter().any(|own| own.as_ref() == server.as_ref());
+        if self.check == Check::Nothing || (is_own && self.check == Check::NameUnlessOwn) {
+            return Ok(ServerCertVerified::assertion());
+        }
+        let verified = if is_own {
+            let since_1970 = std::time::Duration::from_secs(now.as_secs());
+            if !fields::is_valid_at(server, since_1970) {
+                return Err(CertificateError::Expired.into());
+            }
+            verify_server_name(&ParsedCertificate::try_from(server)?, name)
+        } else {
+            let authorities = self.authorities.as_ref().ok_or(CertificateError::UnknownIssuer)?;
+            authorities.verify_server_cert(server, between, name, ocsp, now).map(|_| ())
+        };
+        match verified {
+            // The name comes last: all else is as it should be.
+            Err(Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) if self.check == Check::Authority
+                || (self.check == Check::Name && fields::is_called(server, &name.to_str())) => {}
+            other => other?,
+        }
+        Ok(ServerCertVerified::assertion())
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let known = &self.provider.signature_verification_algorithms;
+        verify_tls12_signature(message, certificate, signed, known)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        let known = &self.provider.signature_verification_algorithms;
+        verify_tls13_signature(message, certificate, signed, known)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.provider.signature_verification_algorithms.supported_schemes()
+    }
+}

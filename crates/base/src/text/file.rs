@@ -1,0 +1,158 @@
+//! Text files as people and their programs save them: with a byte order mark, in UTF-16, with the line ends of
+//! Windows. What they say is the same.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+/// Reads a file with `\n` at the end of its lines, or says why it can't.
+pub fn read(path: &Path, bytes_max: u64) -> Result<String, String> {
+    decode(&read_bytes(path, bytes_max)?)
+}
+
+/// Reads a file of a bounded size.
+pub fn read_bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
+    let file = File::open(path).map_err(|error| error.to_string())?;
+    let mut bytes = Vec::new();
+    // One byte more than allowed tells a full file from one that is too large.
+    file.take(bytes_max + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    if bytes.len() as u64 > bytes_max {
+        return Err(format!("larger than {bytes_max} bytes"));
+    }
+    Ok(bytes)
+}
+
+/// What the bytes of a file say, with `\n` at the end of each line.
+pub fn decode(bytes: &[u8]) -> Result<String, String> {
+    as_saved(bytes).map(|text| plain(&text))
+}
+
+/// Certificates and keys as their libraries read them. What is no text is left to them.
+pub fn pem(bytes: &[u8]) -> Vec<u8> {
+    decode(bytes).map_or_else(|_| bytes.to_vec(), String::into_bytes)
+}
+
+/// What the bytes of a file say, with its mark and its own line ends.
+pub fn as_saved(bytes: &[u8]) -> Result<String, String> {
+    match bytes {
+        [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => {
+            Err("it is in UTF-32: save it as UTF-8".into())
+        }
+        // No text of ours begins with a NUL, or has one behind its first letter.
+        [0xFF, 0xFE, ..] | [1..=255, 0, ..] => utf_16(bytes, u16::from_le_bytes),
+        [0xFE, 0xFF, ..] | [0, 1..=255, ..] => utf_16(bytes, u16::from_be_bytes),
+        _ => utf_8(bytes).map(str::to_owned),
+    }
+}
+
+/// A text without its mark, and with `\n` at the end of each line.
+pub fn plain(text: &str) -> String {
+    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
+    text.replace("\r\n", "\n").replace('\r', "\n")
+}
+
+/// What may be wrong with a line that looks right, as a hint behind the reason: the first character before a comment that
+/// is easily taken for another one. Texts that were copied from a web page or typed with a Chinese keyboard have such.
+/// Letters and digits are never shown: they may be a secret's.
+pub fn lookalike(text: &str, line: usize) -> Option<String> {
+    let line = text.lines().nth(line.checked_sub(1)?)?.split('#').next()?;
+    let meant = |c: char| match c {
+        '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}' => Some("nothing".to_owned()),
+        _ if c.is_whitespace() && !c.is_ascii() => Some("a blank".to_owned()),
+        '“' | '”' => Some("`\"`".to_owned()),
+        '‘' | '’' => Some("`'`".to_owned()),
+        '！'..='～' if !c.is_alphanumeric() => {
+            char::from_u32(u32::from(c) - 0xFEE0).map(|plain| format!("`{plain}`"))
+        }
+        _ => None,
+    };
+    line.chars().find_map(|c| {
+        let meant = meant(c)?;
+        Some(format!("is U+{:04X} in that line meant? It only looks like {meant}", u32::from(c)))
+    })
+}
+
+fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
+    let (units, rest) = bytes.as_chunks();
+    let text = char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
+    text.ok()
+        .filter(|_| rest.is_empty())
+        .ok_or_else(|| "it is broken UTF-16: save it as UTF-8".into())
+}
+
+fn utf_8(bytes: &[u8]) -> Result<&str, String> {
+    str::from_utf8(bytes).map_err(|error| {
+        let (before, after) = bytes.split_at(error.valid_up_to());
+        let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
+        let byte = after.first().copied().unwrap_or_default();
+        format!(
+            "line {line} is no UTF-8 (it has the byte {byte:02X}, as in older encodings like Windows-1252 or GBK): \
+             save the file as UTF-8"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_may_be_as_large_as_its_limit_and_no_larger() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("x");
+        for (bytes, is_read) in [(0, true), (1_000, true), (1_001, false), (5_000, false)] {
+            std::fs::write(&file, "x".repeat(bytes)).unwrap();
+            assert_eq!(read(&file, 1_000).is_ok(), is_read, "{bytes}");
+        }
+    }
+
+    const TEXT: &str = "name: 阿卡\nmore: \u{1F600} ü\n";
+
+    #[test]
+    fn a_text_is_the_same_however_it_was_saved() {
+        let units = |text: &str| text.encode_utf16().collect::<Vec<u16>>();
+        let little =
+            |text: &str| units(text).iter().flat_map(|it| it.to_le_bytes()).collect::<Vec<u8>>();
+        let big =
+            |text: &str| units(text).iter().flat_map(|it| it.to_be_bytes()).collect::<Vec<u8>>();
+        for text in [TEXT.to_owned(), TEXT.replace('\n', "\r\n"), TEXT.replace('\n', "\r")] {
+            let marked = format!("\u{feff}{text}");
+            for bytes in [
+                text.clone().into_bytes(),
+                marked.clone().into_bytes(),
+                little(&text),
+                little(&marked),
+                big(&text),
+                big(&marked),
+            ] {
+                assert_eq!(decode(&bytes).as_deref(), Ok(TEXT), "{bytes:?}");
+            }
+        }
+        assert_eq!(decode(b"").as_deref(), Ok(""));
+    }
+
+    #[test]
+    fn a_character_that_looks_like_another_one_is_named() {
+        for (line, said) in [
+            ("port =\u{a0}1", Some("is U+00A0 in that line meant? It only looks like a blank")),
+            ("port =\u{3000}1", Some("is U+3000 in that line meant? It only looks like a blank")),
+            ("po\u{200b}rt = 1", Some("is U+200B in that line meant? It only looks like nothing")),
+            ("name = “Ann”", Some("is U+201C in that line meant? It only looks like `\"`")),
+            ("element：Ｆｉｒｅ", Some("is U+FF1A in that line meant? It only looks like `:`")),
+            ("name = 游戏 ü１ｘ # 名：“x”", None),
+        ] {
+            let told = lookalike(&format!("：\n{line}\n“"), 2);
+            assert_eq!(told.as_deref(), said, "{line}");
+        }
+        assert_eq!((lookalike("“", 0), lookalike("“", 2)), (None, None));
+    }
+
+    #[test]
+    fn what_is_no_text_is_refused_with_its_line_and_what_to_do() {
+        let why = decode(b"a: 1\nb: M\xFCnchen\n").unwrap_err();
+        assert!(why.starts_with("line 2 ") && why.contains("byte FC"), "{why}");
+        for bytes in [&b"\xFF\xFEa\0\0"[..], b"\xFF\xFE\0\xD8", b"\xFF\xFE\0\0a\0\0\0", b"\xE9"] {
+            assert!(decode(bytes).unwrap_err().contains("as UTF-8"), "{bytes:?}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! The same between any two values of JSON, for views that a studio's own rules make.
+//!
+//! Lists are matched by position; everything that is no list or object is replaced whole. A state that is no object stands
+//! in an object's place as a whole.
+
+use serde::ser::SerializeMap;
+use serde::{Serialize, Serializer};
+use serde_json::{Map, Value};
+
+/// What leads from one value to another.
+#[derive(Clone, Copy, Debug)]
+pub struct Delta<'a> {
+    old: Option<&'a Value>,
+    new: &'a Value,
+}
+
+impl<'a> Delta<'a> {
+    /// `None` if nothing has to be told. Without an old value the client holds the empty object.
+    pub(super) fn between(old: Option<&'a Value>, new: &'a Value) -> Option<Self> {
+        (old != Some(new)).then_some(Self { old, new })
+    }
+}
+
+impl Serialize for Delta<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match (self.old, self.new) {
+            (None, Value::Object(new)) => keys(&Map::new(), new, serializer),
+            (None, new) => (&Map::new(), new).serialize(serializer),
+            (Some(Value::Object(old)), Value::Object(new)) => keys(old, new, serializer),
+            (Some(Value::Array(old)), Value::Array(new)) => places(old, new, serializer),
+            (Some(old), new) => (old, new).serialize(serializer),
+        }
+    }
+}
+
+fn keys<S: Serializer>(
+    old: &Map<String, Value>,
+    new: &Map<String, Value>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let mut map = serializer.serialize_map(None)?;
+    for (key, new) in new {
+        match old.get(key) {
+            None => map.serialize_entry(key, &[new])?,
+            Some(old) if old == new => {}
+            old => map.serialize_entry(key, &Delta { old, new })?,
+        }
+    }
+    for (key, old) in old.iter().filter(|(key, _)| !new.contains_key(*key)) {
+        map.serialize_entry(key, &(old, 0, 0))?;
+    }
+    map.end()
+}
+
+fn places<S: Serializer>(old: &[Value], new: &[Value], serializer: S) -> Result<S::Ok, S::Error> {
+    let mut map = serializer.serialize_map(None)?;
+    map.serialize_entry("_t", "a")?;
+    for (place, (old, new)) in old.iter().zip(new).enumerate().filter(|(_, (old, new))| old != new)
+    {
+        map.serialize_entry(&place.to_string(), &Delta { old: Some(old), new })?;
+    }
+    for (place, new) in new.iter().enumerate().skip(old.len()) {
+        map.serialize_entry(&place.to_string(), &[new])?;
+    }
+    for (place, old) in old.iter().enumerate().skip(new.len()) {
+        map.serialize_entry(&format!("_{place}"), &(old, 0, 0))?;
+    }
+    map.end()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+    use crate::patch::patch;
+
+    /// Any JSON object with few different keys, so that two of them have much in common.
+    fn state() -> impl Strategy<Value = Value> {
+        let leaf = prop_oneof![
+            Just(Value::Null),
+            any::<bool>().prop_map(Value::from),
+            (0..4).prop_map(Value::from),
+            "[ab]{0,2}".prop_map(Value::from),
+        ];
+        let value = leaf.prop_recursive(3, 24, 4, |inner| {
+            prop_oneof![
+                prop::collection::vec(inner.clone(), 0..4).prop_map(Value::from),
+                prop::collection::btree_map("[abc_]|_t", inner, 0..4).prop_map(|it| json!(it)),
+            ]
+        });
+        prop::collection::btree_map("[abc]", value, 0..4).prop_map(|it| json!(it))
+    }
+
+    proptest! {
+        #[test]
+        fn a_patched_state_equals_the_new_one_whatever_changed(old in state(), new in state()) {
+            let mut client = json!({});
+            for (old, new) in [(None, &old), (Some(&old), &new)] {
+                match Delta::between(old, new) {
+                    Some(delta) => patch(&mut client, &serde_json::to_value(delta).unwrap()),
+                    None => prop_assert_eq!(old, Some(new)),
+                }
+                prop_assert_eq!(&client, new);
+            }
+        }
+    }
+}

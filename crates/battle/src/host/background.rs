@@ -1,0 +1,192 @@
+//! Replays run on a second thread, so that a worker's live battles never wait for one.
+//!
+//! A room needs a replay when a node opens a scripted battle that is under way, when its rules' process has died, and when
+//! its replica is repaired. The room then leaves the worker, and the mailbox holds its orders until it is back. Replays run
+//! one after the other. They share rules processes with live battles call by call.
+//!
+//! While a player on this node waits for a replay, the battle's clocks are paused through the Raft log.
+
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
+use std::sync::mpsc::{SendError, Sender, channel};
+use std::time::Duration;
+
+use serverv2_machine::{
+    BattleSetup, Checkpoint, Machine, NodeId, NumberedInput, PauseClocks, RoomId, SCRIPTED_LEVEL,
+    Seat,
+};
+use serverv2_raft::{Cluster, ProposeError};
+use tokio::sync::oneshot;
+use tokio::time::{Instant, timeout};
+use tracing::{debug, error};
+
+use super::mailbox::{Letter, Replayed};
+use super::repair::{Faults, build, count, play};
+use super::room::{Room, abort};
+use super::worker::Worker;
+use crate::engine::Viewer;
+use crate::replica::REPLAY_CPU_FACTOR;
+
+/// Interval at which a running replay checks for players who have started to wait for it.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Length of one pause, which ends by itself if this node dies, and when it is renewed.
+const PAUSE_MS: u32 = 30_000;
+const RENEW_PAUSE: Duration = Duration::from_secs(20);
+
+pub(super) type Job = Box<dyn FnOnce() + Send>;
+
+/// A room that is being replayed.
+pub(super) struct Absent {
+    /// The worker compared its replicas with the replicated state meanwhile.
+    pub(super) missed_comparison: bool,
+    /// Dropping it ends the pause.
+    _pause: oneshot::Sender<()>,
+}
+
+impl Worker {
+    /// Builds a room's replica from its checkpoint and the inputs that no socket here is to hear.
+    pub(super) fn open_in_background(
+        &mut self,
+        id: RoomId,
+        (setup, home): (Arc<BattleSetup>, NodeId),
+        letter: Letter,
+    ) {
+        let (cluster, engines, faults) =
+            (self.cluster.clone(), self.engines.clone(), self.faults.clone());
+        let (history, rule_set) = (letter.history().to_vec(), self.rule_set(id));
+        self.send_away(id, letter, move || {
+            let checkpoint = cluster.read(|_, records| Checkpoint::of(records, id)).value;
+            let checkpoint = checkpoint.filter(|it| it.after as usize <= history.len());
+            let replica = build(&engines, id, &setup, rule_set.as_ref(), checkpoint.as_ref())?;
+            let from = replica.last_input();
+            debug!(room.id = %id, from, to = history.len(), "replaying a battle");
+            Ok(replay(Room::new(replica, home), &history, &faults))
+        });
+    }
+
+    /// Brings a room's replica up to date after a repair, or into a new rules process.
+    pub(super) fn replay_in_background(&mut self, id: RoomId, letter: Letter) {
+        let missed = self.missed(id).map(|state| state.inputs);
+        let Some(mut room) = self.rooms.remove(&id) else { return };
+        let mut inputs = missed.filter(|_| room.needs_replay).unwrap_or_default();
+        inputs.retain(|input| letter.first_heard().is_none_or(|first| input.number < first));
+        let faults = self.faults.clone();
+        self.send_away(id, letter, move || {
+            room.needs_replay = false;
+            room.replica.warm_up();
+            Ok(replay(room, &inputs, &faults))
+        });
+    }
+
+    fn send_away(
+        &mut self,
+        id: RoomId,
+        letter: Letter,
+        work: impl FnOnce() -> Result<Room, String> + Send + 'static,
+    ) {
+        let (pause, over) = oneshot::channel();
+        self.runtime.spawn(pause_clocks(self.cluster.clone(), id, over));
+        self.absent.insert(id, Absent { missed_comparison: false, _pause: pause });
+        self.mailbox.hold(id);
+        let mailbox = self.mailbox.clone();
+        let job = Box::new(move || {
+            let room = catch_unwind(AssertUnwindSafe(work));
+            let room = room.unwrap_or_else(|_| Err("the engine failed".to_owned()));
+            mailbox.hand_back(Replayed { id, room, letter });
+        });
+        // Without a thread it runs here.
+        if let Err(SendError(job)) = self.replays.get_or_insert_with(start_thread).send(job) {
+            self.replays = None;
+            job();
+        }
+    }
+
+    /// Takes a room back, and follows the orders that waited for it.
+    pub(super) fn take_back(&mut self, Replayed { id, room, letter }: Replayed) {
+        // Kept to the end, so that the clocks stay paused until the waiting players have been served.
+        let absent = self.absent.remove(&id);
+        if absent.as_ref().is_some_and(|absent| absent.missed_comparison) {
+            self.mailbox.compare();
+        }
+        match room {
+            Ok(room) => {
+                self.rooms.insert(id, room);
+                self.settle_dispute(id);
+            }
+            Err(reason) => {
+                error!(room.id = %id, %reason, "a battle can't be played here");
+                self.propose(abort(id, self.last_number(id).unwrap_or(0)));
+            }
+        }
+        self.deliver(id, letter, false);
+        if !self.absent.contains_key(&id) {
+            self.mailbox.release(id);
+        }
+    }
+}
+
+/// The thread has the priority of the worker that starts it, and ends with it.
+fn start_thread() -> Sender<Job> {
+    let (jobs, queue) = channel::<Job>();
+    let thread = std::thread::Builder::new().name("replays".into());
+    if let Err(error) = thread.spawn(move || queue.into_iter().for_each(|job| job())) {
+        debug!(%error, "no thread for replays");
+    }
+    jobs
+}
+
+/// A panic of the engine breaks the replica for good: it is being built from the inputs already.
+fn replay(mut room: Room, inputs: &[NumberedInput], faults: &Faults) -> Room {
+    let replica = &mut room.replica;
+    replica.be_patient(REPLAY_CPU_FACTOR);
+    let all = || {
+        inputs.iter().all(|input| play(replica, input));
+        // Fills the view cache here: the players are about to ask, and a view can take as long as a turn.
+        for seat in Seat::BOTH.into_iter().filter(|_| !replica.is_broken()) {
+            replica.battle().look(Viewer::Player(seat));
+        }
+    };
+    if catch_unwind(AssertUnwindSafe(all)).is_err() {
+        let (id, reason) = (room.replica.room(), "the engine failed in a replay");
+        error!(room.id = %id, reason, "a battle can't go on and is aborted");
+        count(&faults.failed);
+        count(&faults.given_up);
+        room.replica.mark_broken();
+    }
+    room
+}
+
+/// Keeps a battle's clocks paused while a player on this node waits, until the replay is over.
+async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receiver<()>) {
+    let mut renew_at: [Option<Instant>; 2] = [None; 2];
+    loop {
+        for (seat, renew_at) in Seat::BOTH.into_iter().zip(&mut renew_at) {
+            let waits = |machine: &Machine| waits_here(machine, room, seat, cluster.node());
+            if renew_at.is_none_or(|at| at <= Instant::now())
+                && cluster.read(|machine, _| waits(machine)).value
+            {
+                let pause = PauseClocks { room, seat, ms: PAUSE_MS };
+                *renew_at = Some(match cluster.propose(pause, None).await {
+                    Ok(_) | Err(ProposeError::Rejected(_)) => Instant::now() + RENEW_PAUSE,
+                    Err(_) => Instant::now(),
+                });
+            }
+        }
+        if timeout(POLL_INTERVAL, &mut over).await.is_ok() {
+            break;
+        }
+    }
+    for (seat, _) in Seat::BOTH.into_iter().zip(renew_at).filter(|(_, at)| at.is_some()) {
+        if let Err(error) = cluster.propose(PauseClocks { room, seat, ms: 0 }, None).await {
+            debug!(room.id = %room, %error, "a pause is left to end by itself");
+        }
+    }
+}
+
+fn waits_here(machine: &Machine, room: RoomId, seat: Seat, me: NodeId) -> bool {
+    let room = machine.room(room).filter(|room| room.is_live() && room.setup.pack.is_stored());
+    // No clock runs before both players are ready.
+    let room = room.filter(|room| room.inputs.len() >= Seat::BOTH.len());
+    let session = room.and_then(|room| machine.session(room.seat(seat).session));
+    machine.level() >= SCRIPTED_LEVEL && session.is_some_and(|session| session.node == me)
+}

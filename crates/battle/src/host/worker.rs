@@ -1,0 +1,341 @@
+//! The thread that plays the battles of its rooms: one delivery of its mailbox after the other, and
+//! between them proposes what is due.
+
+use std::collections::{BTreeSet, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::mpsc::Sender;
+use std::time::{Duration, Instant};
+
+use serverv2_machine::{
+    BattleSetup, Command, Digest, NodeId, NumberedInput, RoomId, Seat, WallTime,
+};
+use serverv2_raft::Cluster;
+use tracing::{debug, error, info, warn};
+
+use super::background::{Absent, Job};
+use super::mailbox::{Ending, Letter, Mailbox, Newcomer, Watcher};
+use super::repair::{Faults, build, count};
+use super::room::{Room, abort};
+use super::{Together, farewell};
+use crate::engines::Engines;
+use crate::recording::{LIVE_BYTES_MAX, Recorder, Recordings};
+
+/// How much battles stand back behind sockets and consensus, in steps of `nice`.
+const WORKER_NICENESS: i32 = 5;
+/// Longest sleep of a worker that waits for nothing.
+pub(super) const IDLE: Duration = Duration::from_secs(5);
+
+pub(super) struct Worker {
+    pub(super) cluster: Cluster,
+    pub(super) engines: Engines,
+    pub(super) recordings: Arc<Recordings>,
+    pub(super) runtime: tokio::runtime::Handle,
+    pub(super) mailbox: Arc<Mailbox>,
+    /// How many rooms there are, for others to read.
+    replicas: Arc<AtomicUsize>,
+    pub(super) faults: Arc<Faults>,
+    together: Together,
+    pub(super) rooms: HashMap<RoomId, Room>,
+    /// Rooms that are being replayed, and the queue of the thread that does it.
+    pub(super) absent: HashMap<RoomId, Absent>,
+    pub(super) replays: Option<Sender<Job>>,
+    /// By the time at which each is looked at next. One that happened to something meanwhile stands here more than
+    /// once, and all but its own time are passed over.
+    pub(super) looks: BTreeSet<(Instant, RoomId)>,
+}
+
+impl Worker {
+    /// One without rooms; proposes through the runtime it is made in.
+    pub(super) fn new(
+        cluster: &Cluster,
+        engines: &Engines,
+        recordings: &Arc<Recordings>,
+        mailbox: Arc<Mailbox>,
+        replicas: Arc<AtomicUsize>,
+        faults: Arc<Faults>,
+        together: Together,
+    ) -> Self {
+        Self {
+            cluster: cluster.clone(),
+            engines: engines.clone(),
+            recordings: recordings.clone(),
+            runtime: tokio::runtime::Handle::current(),
+            mailbox,
+            replicas,
+            faults,
+            together,
+            rooms: HashMap::new(),
+            absent: HashMap::new(),
+            replays: None,
+            looks: BTreeSet::new(),
+        }
+    }
+
+    /// Works until the mailbox is closed.
+    pub(super) fn run(mut self) {
+        // On Linux the priority of this thread alone: sockets and consensus come first.
+        if let Err(error) = rustix::process::setpriority_process(None, WORKER_NICENESS) {
+            debug!(%error, "battle workers run at normal priority");
+        }
+        let together = self.together.clone();
+        let mut touched: Vec<RoomId> = Vec::new();
+        loop {
+            self.replicas.store(self.rooms.len() + self.absent.len(), Ordering::Relaxed);
+            let mut patience = IDLE;
+            together(&mut || patience = self.look_at_rooms(std::mem::take(&mut touched)));
+            self.mailbox.wait(patience);
+            #[cfg(feature = "failpoints")]
+            fail::fail_point!("battles");
+            let Some(delivery) = self.mailbox.take() else { return };
+            for replayed in delivery.replayed {
+                touched.push(replayed.id);
+                let mut replayed = Some(replayed);
+                together(&mut || replayed.take().into_iter().for_each(|it| self.take_back(it)));
+            }
+            for (room, letter) in delivery.letters {
+                let mut letter = Some(letter);
+                together(&mut || {
+                    if let Some(letter) = letter.take() {
+                        self.follow(room, letter, delivery.compare);
+                    }
+                });
+                touched.push(room);
+            }
+            if delivery.compare {
+                together(&mut || self.compare());
+                touched.extend(self.rooms.keys());
+            }
+        }
+    }
+
+    /// Does what a letter says, unless its room needs a replay first.
+    fn follow(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
+        if let (Some(setup), Some(home)) = (letter.setup.take(), letter.home)
+            && !self.rooms.contains_key(&id)
+        {
+            // A battle starts with its second input at the earliest. The built-in engine replays in microseconds.
+            let is_slow = letter.history().len() > 1 || !self.engines.is_loaded(&setup.pack);
+            if setup.pack.is_stored() && is_slow {
+                return self.open_in_background(id, (setup, home), letter);
+            }
+            self.open(id, &setup, home, &letter.inputs);
+        }
+        let calls_rules = !(letter.inputs.is_empty() && letter.questions.is_empty())
+            || letter.first_heard().is_some();
+        if calls_rules && self.rooms.get(&id).is_some_and(|it| it.replica.battle().is_cold()) {
+            return self.replay_in_background(id, letter);
+        }
+        self.deliver(id, letter, compare);
+    }
+
+    /// Does what a letter says. If replicas are to be compared, this one is before anything is said
+    /// behind its last word. If a repair interrupts it, the rest of the letter waits for the replay.
+    pub(super) fn deliver(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
+        let waiters = std::mem::take(&mut letter.waiters);
+        match self.rooms.get_mut(&id) {
+            Some(room) => {
+                room.home = letter.home.unwrap_or(room.home);
+                for (number, waiter) in waiters {
+                    room.replica.on_input(number, waiter);
+                }
+            }
+            None => waiters.into_iter().for_each(|(_, waiter)| waiter(None)),
+        }
+        self.attach(id, &mut letter);
+        for (seat, left) in Seat::BOTH.into_iter().zip(&letter.left) {
+            if let Some(room) = self.rooms.get_mut(&id) {
+                left.iter().for_each(|socket| room.replica.detach(seat, socket));
+            }
+        }
+        self.consume(id, &letter.inputs, &letter.causes);
+        while !letter.statements.is_empty() && !self.needs_replay(id) {
+            self.compare_with(id, letter.statements.remove(0));
+        }
+        if compare && self.rooms.contains_key(&id) {
+            self.catch_up(id);
+        }
+        if self.needs_replay(id) {
+            return self.replay_in_background(id, letter);
+        }
+        if let Some(ending) = letter.ending {
+            self.end(id, ending);
+        }
+        for question in letter.questions {
+            question(self.rooms.get_mut(&id).map(|room| &mut room.replica));
+        }
+        letter.sequels.into_iter().for_each(|sequel| sequel());
+        if letter.removed {
+            self.remove(id);
+        }
+    }
+
+    fn needs_replay(&self, id: RoomId) -> bool {
+        self.rooms.get(&id).is_some_and(|room| room.needs_replay)
+    }
+
+    fn open(
+        &mut self,
+        id: RoomId,
+        setup: &Arc<BattleSetup>,
+        home: NodeId,
+        inputs: &[NumberedInput],
+    ) {
+        match build(&self.engines, id, setup, self.rule_set(id).as_ref(), None) {
+            Ok(replica) => {
+                let mut room = Room::new(replica, home);
+                if setup.pack.is_stored()
+                    && home == self.cluster.node()
+                    && self.cluster.read(|machine, _| machine.reports_enabled()).value
+                {
+                    room.recorder = Some(Recorder::start(&mut room.replica, 0, LIVE_BYTES_MAX));
+                }
+                self.rooms.insert(id, room);
+            }
+            Err(reason) => {
+                error!(room.id = %id, %reason, "a battle can't be played here");
+                self.propose(abort(id, inputs.last().map_or(0, |input| input.number)));
+            }
+        }
+    }
+
+    /// Lets each newcomer watch from behind the input at which it sat down.
+    fn attach(&mut self, id: RoomId, letter: &mut Letter) {
+        let Letter { newcomers, inputs, causes, .. } = letter;
+        let mut seats = Seat::BOTH;
+        seats.sort_by_key(|seat| newcomers[seat.index()].as_ref().map(|it| it.after));
+        for seat in seats {
+            let Some(Newcomer { after, is_back, watcher }) = newcomers[seat.index()].take() else {
+                continue;
+            };
+            if let Some(room) = self.rooms.get_mut(&id).filter(|_| is_back) {
+                room.replica.detach(seat, watcher.audience.id());
+            }
+            let before = inputs.partition_point(|input| input.number <= after);
+            self.consume(id, &inputs[..before], causes);
+            if self.needs_replay(id) {
+                newcomers[seat.index()] = Some(Newcomer { after, is_back, watcher });
+                return;
+            }
+            let Watcher { audience, returned } = watcher;
+            let now =
+                || (self.cluster.log_time(), WallTime(serverv2_base::system::random::wall_ms()));
+            match self.rooms.get_mut(&id) {
+                Some(room) if !room.ended => {
+                    room.replica.attach(seat, audience, returned.then(now));
+                }
+                // The end was found in the state before it came by the feed.
+                Some(room) if !room.told.contains(audience.id()) => {
+                    audience.room_closed(id);
+                    room.told.push(audience.id().clone());
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn end(&mut self, id: RoomId, Ending { digest, audience, before }: Ending) {
+        let say_before = || before.into_iter().for_each(|say| say());
+        let Some(room) = self.rooms.get_mut(&id) else {
+            say_before();
+            audience.iter().for_each(|socket| socket.room_closed(id));
+            return;
+        };
+        if std::mem::replace(&mut room.ended, true) {
+            return say_before();
+        }
+        // The feed may have left out inputs right before the end: they are told before the closing.
+        if let Some(state) = self.missed(id) {
+            self.consume(id, &state.inputs, &[]);
+        }
+        say_before();
+        let Some(room) = self.rooms.get_mut(&id) else { return };
+        if let (Some(recorded), Some((_, own))) = (digest, room.replica.end())
+            && recorded != own
+        {
+            count(&self.faults.differed);
+            error!(room.id = %id, %recorded, %own, "replicas of a battle differ: the recorded result counts");
+        }
+        if room.replica.end().is_some() {
+            let again = |(seat, page)| {
+                farewell::close_again(&self.cluster, &self.runtime, (id, seat), page);
+            };
+            room.replica.frozen().for_each(again);
+        }
+        room.tend_recorder(self.cluster.node(), &self.recordings);
+        room.told = room.replica.close();
+    }
+
+    fn remove(&mut self, id: RoomId) {
+        if let Some(mut room) = self.rooms.remove(&id) {
+            room.replica.close();
+        }
+    }
+
+    /// Proposes without waiting; what does not come through is proposed again while it is still due.
+    pub(super) fn propose(&self, command: Command) {
+        let cluster = self.cluster.clone();
+        self.runtime.spawn(async move {
+            let request = cluster.next_request();
+            if let Err(error) = cluster.submit(request, command, None).await {
+                debug!(%error, "a battle's proposal did not come through");
+            }
+        });
+    }
+
+    /// Number of the last input in the state; `None` if the room is gone.
+    pub(super) fn last_number(&self, id: RoomId) -> Option<u32> {
+        self.cluster.read(|machine, _| machine.room(id).map(|room| room.last_number())).value
+    }
+
+    /// Brings every replica up to the replicated state, and closes those of rooms that are gone.
+    fn compare(&mut self) {
+        info!(rooms = self.rooms.len(), "compare battles with the replicated state");
+        self.absent.values_mut().for_each(|absent| absent.missed_comparison = true);
+        let ids: Vec<RoomId> = self.rooms.keys().copied().collect();
+        for id in ids {
+            if !self.catch_up(id) {
+                warn!(room.id = %id, "a room was removed unseen");
+                self.remove(id);
+            }
+        }
+    }
+
+    /// Feeds a replica what it missed, and ends it if it is over. False if there is no such room any more.
+    pub(super) fn catch_up(&mut self, id: RoomId) -> bool {
+        let Some(state) = self.missed(id) else { return false };
+        if let Some(room) = self.rooms.get_mut(&id) {
+            room.home = state.home;
+        }
+        self.consume(id, &state.inputs, &[]);
+        if self.needs_replay(id) {
+            // Once more after the replay.
+            self.mailbox.compare();
+        } else if !state.live {
+            self.end(id, Ending { digest: state.digest, audience: Vec::new(), before: None });
+        }
+        true
+    }
+
+    /// What the state says of a room beyond what its replica has consumed; `None` if it is gone.
+    pub(super) fn missed(&self, id: RoomId) -> Option<Missed> {
+        let last = self.rooms.get(&id).map_or(0, |room| room.replica.last_input()) as usize;
+        let state = self.cluster.read(|machine, _| {
+            machine.room(id).map(|room| Missed {
+                inputs: room.inputs.iter().skip(last).cloned().collect(),
+                home: room.home,
+                live: room.is_live(),
+                digest: room.end.and_then(|end| end.result).map(|(_, digest)| digest),
+            })
+        });
+        state.value
+    }
+}
+
+/// What the state says of a room.
+pub(super) struct Missed {
+    pub(super) inputs: Vec<NumberedInput>,
+    home: NodeId,
+    live: bool,
+    digest: Option<Digest>,
+}

@@ -1,0 +1,438 @@
+//! Reading and checking the files of a pack.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Component, Path};
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use serde_saphyr::Spanned;
+use serverv2_base::text;
+use serverv2_machine::Digest;
+use sha2::{Digest as _, Sha256};
+
+use super::loose::Loose;
+use super::manifest::{self, ManifestText};
+use super::{
+    ElementChart, FILE_BYTES_MAX, FILES_MAX, ID_CHARS_MAX, Ignored, Learnable, Names,
+    PACK_SKILLS_MAX, Pack, PackError, SPECIES_MAX, Skill, Species, chart,
+};
+use crate::engine::Target;
+use crate::rulesets::{Files, RuleSets};
+use crate::team::{Gender, StatPoints};
+use crate::view::{Category, Element, Multihit};
+
+/// Largest base stat; keeps damage within range.
+const BASE_STAT_MAX: u32 = 10_000;
+/// Largest power; keeps damage within range.
+const POWER_MAX: u32 = 10_000;
+/// Largest cost and accuracy.
+const PERCENT_MAX: u32 = 1_000;
+/// Largest priority, up or down.
+const PRIORITY_MAX: u32 = 1_000;
+/// Most hits of one use: bounds what one turn can send.
+const HITS_MAX: u32 = 20;
+/// Highest level of a pet.
+const LEVEL_MAX: f64 = 100.0;
+/// YAML nodes of one file.
+const NODES_MAX: usize = 2_000_000;
+
+/// Gives a file of the pack as text as it was saved, or why it can't.
+pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<String, String>;
+
+/// Reads a file from disk.
+pub(super) fn read_file(path: &Path) -> Result<String, String> {
+    text::file::as_saved(&text::file::read_bytes(path, FILE_BYTES_MAX)?)
+}
+
+/// Reads a file of the starter pack out of the binary.
+pub(super) fn read_embedded(path: &str) -> Result<String, String> {
+    match path {
+        "pack.json" => Ok(include_str!("../packs/starter/pack.json").to_owned()),
+        "species.yaml" => Ok(include_str!("../packs/starter/species.yaml").to_owned()),
+        "skills.yaml" => Ok(include_str!("../packs/starter/skills.yaml").to_owned()),
+        "elements.yaml" => Ok(chart::STARTER.to_owned()),
+        _ => Err("no such file in the starter pack".to_owned()),
+    }
+}
+
+#[derive(Deserialize)]
+struct Manifest {
+    id: String,
+    version: String,
+    #[serde(default)]
+    paths: ManifestPaths,
+    data: ManifestData,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ManifestPaths {
+    #[serde(default)]
+    data_dir: String,
+}
+
+#[derive(Deserialize)]
+struct ManifestData {
+    species: Vec<String>,
+    skills: Vec<String>,
+    #[serde(default)]
+    elements: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct SpeciesEntry {
+    id: Spanned<String>,
+    element: Element,
+    #[serde(rename = "baseStats")]
+    base_stats: StatPoints,
+    #[serde(default, rename = "genderRatio")]
+    gender_ratio: Loose,
+    #[serde(default, rename = "heightRange")]
+    height_range: Option<[f64; 2]>,
+    #[serde(default, rename = "weightRange")]
+    weight_range: Option<[f64; 2]>,
+    #[serde(default)]
+    learnable_skills: Vec<LearnableEntry>,
+    #[serde(default)]
+    ability: Vec<String>,
+    #[serde(default)]
+    emblem: Vec<String>,
+}
+
+#[derive(Deserialize)]
+struct LearnableEntry {
+    skill_id: String,
+    #[serde(default)]
+    level: Loose,
+}
+
+impl LearnableEntry {
+    fn read(self) -> Learnable {
+        let level = match self.level {
+            // Some packs write levels that no pet reaches for skills that are learned in other ways.
+            Loose::Number(level) if level <= LEVEL_MAX => level as u32,
+            _ => 0,
+        };
+        Learnable { skill: self.skill_id.into(), level }
+    }
+}
+
+/// What pets may be by the ratio of females to males.
+fn genders(ratio: Loose) -> Option<&'static [Gender]> {
+    match ratio {
+        Loose::Nothing => Some(&[Gender::NoGender]),
+        Loose::Pair(female, male) => match (female > 0.0, male > 0.0) {
+            (true, true) => Some(&[Gender::Female, Gender::Male]),
+            (true, false) => Some(&[Gender::Female]),
+            (false, true) => Some(&[Gender::Male]),
+            (false, false) => None,
+        },
+        Loose::Number(_) | Loose::Other => None,
+    }
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct SkillEntry {
+    id: Spanned<String>,
+    element: Element,
+    category: Category,
+    target: Target,
+    power: u32,
+    rage: u32,
+    accuracy: u32,
+    #[serde(default)]
+    priority: i32,
+    #[serde(default)]
+    multihit: Option<Multihit>,
+    #[serde(default)]
+    sure_hit: bool,
+    #[serde(default)]
+    tags: Vec<String>,
+    #[serde(default)]
+    effect: Vec<String>,
+}
+
+/// Reads `pack.json` and everything it names; the rule sets lie beside it.
+pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackError> {
+    let manifest_file = manifest::FILE;
+    let manifest: Manifest = ManifestText::read(read)?.parse()?;
+    let data = &manifest.data;
+    if data.species.len() + data.skills.len() + data.elements.len() > FILES_MAX {
+        return Err(refuse(manifest_file, None, format!("names more than {FILES_MAX} data files")));
+    }
+    let mut hashes = Hashes::default();
+    let read_data = |hashes: &mut Hashes, kind: &str, name: &str| {
+        let path = data_path(&manifest.paths.data_dir, name)?;
+        let saved = read(&path).map_err(|reason| refuse(&path, None, reason))?;
+        let text = text::file::plain(&saved);
+        hashes.add(kind, &text, &saved);
+        Ok((path, text))
+    };
+
+    let mut pack = Pack {
+        id: manifest.id.clone(),
+        version: manifest.version.clone(),
+        names: Names { digest: Digest([0; 32]), others: Vec::new() },
+        former_names: None,
+        species: BTreeMap::new(),
+        skills: BTreeMap::new(),
+        marks: BTreeSet::new(),
+        chart: ElementChart::default(),
+        rule_sets: RuleSets::of_pack(rule_sets)?,
+        ignored: Ignored::default(),
+        empty_files: Vec::new(),
+    };
+    for name in &data.species {
+        let (path, text) = read_data(&mut hashes, "species", name)?;
+        let entries: Vec<_> = parse(&path, &text)?;
+        pack.empty_files.extend(entries.is_empty().then(|| path.clone()));
+        add_species(&mut pack, &path, entries)?;
+    }
+    let mut effects = BTreeSet::new();
+    for name in &data.skills {
+        let (path, text) = read_data(&mut hashes, "skills", name)?;
+        let entries: Vec<_> = parse(&path, &text)?;
+        pack.empty_files.extend(entries.is_empty().then(|| path.clone()));
+        add_skills(&mut pack, &mut effects, &path, entries)?;
+    }
+    let mut former = hashes.clone();
+    former.add_own("elements", chart::FORMER);
+    let mut is_starters = data.elements.len() <= 1;
+    for name in &data.elements {
+        let (path, text) = read_data(&mut hashes, "elements", name)?;
+        let factors = pack.chart.add(&path, &text)?;
+        pack.empty_files.extend((factors == 0).then_some(path));
+        is_starters &= text == chart::STARTER;
+    }
+    if data.elements.is_empty() {
+        hashes.add_own("elements", chart::STARTER);
+        pack.chart.add("elements.yaml of the starter pack", chart::STARTER)?;
+    }
+    if pack.species.is_empty() || pack.skills.is_empty() {
+        return Err(refuse(
+            manifest_file,
+            None,
+            "there must be a species and a skill in the files that it names",
+        ));
+    }
+    pack.ignored = Ignored { effects: effects.len(), marks: pack.marks.len() };
+    // By their texts: what the files are called says nothing.
+    let mut texts: Vec<_> = rule_sets.values().collect();
+    texts.sort();
+    texts.into_iter().for_each(|text| hashes.add_own("rulesets", text));
+    pack.names = hashes.finish();
+    // Servers that told copies apart knew neither this chart nor rule sets.
+    if is_starters || !rule_sets.is_empty() {
+        pack.names.others.clear();
+    }
+    if is_starters && rule_sets.is_empty() {
+        pack.former_names = Some(former.finish());
+    }
+    Ok(pack)
+}
+
+/// What a pack is known by: its data, however they were saved. Servers up to 0.1 hashed the files as they were, so
+/// a cluster may know a pack by the digest of a copy with other line ends.
+#[derive(Clone, Default)]
+struct Hashes {
+    plain: Sha256,
+    saved: Sha256,
+    windows: Sha256,
+}
+
+impl Hashes {
+    fn add(&mut self, kind: &str, plain: &str, saved: &str) {
+        add_to_digest(&mut self.plain, kind, plain);
+        add_to_digest(&mut self.saved, kind, saved);
+        add_to_digest(&mut self.windows, kind, &plain.replace('\n', "\r\n"));
+    }
+
+    /// Adds a part that came with the program.
+    fn add_own(&mut self, kind: &str, text: &str) {
+        for hash in [&mut self.plain, &mut self.saved, &mut self.windows] {
+            add_to_digest(hash, kind, text);
+        }
+    }
+
+    fn finish(self) -> Names {
+        let [digest, saved, windows] =
+            [self.plain, self.saved, self.windows].map(|hash| Digest(hash.finalize().into()));
+        let others =
+            if saved == digest || saved == windows { vec![windows] } else { vec![saved, windows] };
+        Names { digest, others }
+    }
+}
+
+/// Each part with its length before it, so that no two packs give the same bytes.
+fn add_to_digest(hash: &mut Sha256, kind: &str, text: &str) {
+    for part in [kind, text] {
+        hash.update((part.len() as u64).to_le_bytes());
+        hash.update(part.as_bytes());
+    }
+}
+
+pub(super) fn refuse(file: &str, line: Option<u64>, reason: impl Into<String>) -> PackError {
+    PackError { file: file.to_owned(), line, reason: reason.into() }
+}
+
+/// Where a data file lies in the pack; nothing outside of the pack is ever read.
+fn data_path(data_dir: &str, name: &str) -> Result<String, PackError> {
+    let path = Path::new(data_dir).join(name);
+    let inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
+    if !path.components().all(inside) {
+        let reason = format!("`{}` is not inside the pack", path.display());
+        return Err(refuse("pack.json", None, reason));
+    }
+    let parts: Vec<_> = path
+        .components()
+        .filter(|part| *part != Component::CurDir)
+        .map(|part| part.as_os_str().to_string_lossy())
+        .collect();
+    Ok(parts.join("/"))
+}
+
+pub(super) fn parse<T: DeserializeOwned>(path: &str, text: &str) -> Result<T, PackError> {
+    let options = serde_saphyr::options! {
+        with_snippet: false,
+        budget: serde_saphyr::budget! {
+            max_nodes: NODES_MAX,
+            max_events: 2 * NODES_MAX,
+            // Hundreds of skills may share one anchor; file size and nodes bound what that can cost.
+            enforce_alias_anchor_ratio: false,
+        },
+    };
+    serde_saphyr::from_str_with_options(text, options).map_err(|error| {
+        let line = error.location().map(|location| location.line());
+        let mut reason = with_hint(text, line, error.without_snippet().to_string());
+        if let Some(tabbed) = line.and_then(|line| tabbed(text, line)) {
+            reason += &format!("; line {tabbed} is indented with a tab: YAML wants blanks");
+        }
+        refuse(path, line, reason)
+    })
+}
+
+/// The line that is indented with a tab, out of this one and its neighbours: YAML's reader stumbles over either.
+fn tabbed(text: &str, line: u64) -> Option<u64> {
+    let near = (1..).zip(text.lines()).filter(|(number, _)| line.abs_diff(*number) <= 1);
+    let mut tabbed = near.filter(|(_, text)| text.trim_start_matches(' ').starts_with('\t'));
+    tabbed.next().map(|(number, _)| number)
+}
+
+/// A reason, and what in that line may look right and be the cause.
+pub(super) fn with_hint(text: &str, line: Option<u64>, reason: String) -> String {
+    let line = line.and_then(|line| usize::try_from(line).ok());
+    match line.and_then(|line| text::file::lookalike(text, line)) {
+        Some(hint) => format!("{reason}; {hint}"),
+        None => reason,
+    }
+}
+
+/// An id with the right beginning that nothing else has.
+fn checked_id(id: &Spanned<String>, prefix: &str, taken: bool) -> Result<Arc<str>, String> {
+    let text = id.value.as_str();
+    if !text.starts_with(prefix) {
+        return Err(format!("`{text}` must begin with `{prefix}`"));
+    }
+    if text.chars().count() > ID_CHARS_MAX {
+        return Err(format!("an id has at most {ID_CHARS_MAX} characters"));
+    }
+    if taken {
+        return Err(format!("`{text}` is there twice"));
+    }
+    Ok(text.into())
+}
+
+fn add_species(pack: &mut Pack, path: &str, entries: Vec<SpeciesEntry>) -> Result<(), PackError> {
+    for entry in entries {
+        let line = Some(entry.id.defined.line());
+        let refuse = |reason: String| refuse(path, line, reason);
+        let taken = pack.species.contains_key(entry.id.value.as_str());
+        let id = checked_id(&entry.id, "pet_", taken).map_err(refuse)?;
+        if pack.species.len() >= SPECIES_MAX {
+            return Err(refuse(format!("more than {SPECIES_MAX} species")));
+        }
+        let StatPoints { hp, atk, def, spa, spd, spe } = entry.base_stats;
+        if [hp, atk, def, spa, spd, spe].iter().any(|stat| *stat > BASE_STAT_MAX) {
+            return Err(refuse(format!("a base stat of `{id}` is above {BASE_STAT_MAX}")));
+        }
+        let lower_bound = |range: Option<[f64; 2]>| match range {
+            None => Ok(0.0),
+            Some([min, max]) if min.is_finite() && max.is_finite() && min <= max => Ok(min),
+            Some(_) => Err(refuse(format!("`{id}` has a range that is none"))),
+        };
+        let height_min = lower_bound(entry.height_range)?;
+        let weight_min = lower_bound(entry.weight_range)?;
+        let mut marks = |ids: Vec<String>| -> Vec<Arc<str>> {
+            let ids: Vec<Arc<str>> = ids.into_iter().map(Arc::from).collect();
+            pack.marks.extend(ids.iter().cloned());
+            ids
+        };
+        let (abilities, emblems) = (marks(entry.ability), marks(entry.emblem));
+        let learnable = entry.learnable_skills.into_iter().map(LearnableEntry::read).collect();
+        let species = Species {
+            id: id.clone(),
+            element: entry.element,
+            base_stats: entry.base_stats,
+            height_min,
+            weight_min,
+            learnable,
+            genders: genders(entry.gender_ratio),
+            abilities,
+            emblems,
+        };
+        pack.species.insert(id, species);
+    }
+    Ok(())
+}
+
+fn add_skills(
+    pack: &mut Pack,
+    effects: &mut BTreeSet<String>,
+    path: &str,
+    entries: Vec<SkillEntry>,
+) -> Result<(), PackError> {
+    for entry in entries {
+        let line = Some(entry.id.defined.line());
+        let refuse = |reason: String| refuse(path, line, reason);
+        let taken = pack.skills.contains_key(entry.id.value.as_str());
+        let id = checked_id(&entry.id, "skill_", taken).map_err(refuse)?;
+        if pack.skills.len() >= PACK_SKILLS_MAX {
+            return Err(refuse(format!("more than {PACK_SKILLS_MAX} skills")));
+        }
+        let limits = [
+            ("power", entry.power, POWER_MAX),
+            ("rage", entry.rage, PERCENT_MAX),
+            ("accuracy", entry.accuracy, PERCENT_MAX),
+            ("priority", entry.priority.unsigned_abs(), PRIORITY_MAX),
+        ];
+        if let Some((what, _, max)) = limits.iter().find(|(_, value, max)| value > max) {
+            return Err(refuse(format!("{what} of `{id}` is beyond {max}")));
+        }
+        let multihit = entry.multihit.unwrap_or(Multihit::Fixed(1));
+        let (least, most) = match multihit {
+            Multihit::Fixed(hits) => (hits, hits),
+            Multihit::Range([least, most]) => (least, most),
+        };
+        if least == 0 || least > most || most > HITS_MAX {
+            return Err(refuse(format!("`{id}` must hit 1 to {HITS_MAX} times")));
+        }
+        effects.extend(entry.effect);
+        let skill = Skill {
+            id: id.clone(),
+            element: entry.element,
+            category: entry.category,
+            target: entry.target,
+            power: entry.power,
+            rage: entry.rage,
+            accuracy: entry.accuracy,
+            priority: entry.priority,
+            multihit,
+            sure_hit: entry.sure_hit,
+            tags: entry.tags.into_iter().map(Arc::from).collect(),
+        };
+        pack.skills.insert(id, skill);
+    }
+    Ok(())
+}

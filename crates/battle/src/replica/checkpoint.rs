@@ -1,0 +1,86 @@
+//! A replica's checkpoint: a format byte, then deflated JSON.
+//!
+//! A checkpoint is only a shortcut. If it can't be read or loaded, the battle is replayed from its first input.
+
+use std::collections::VecDeque;
+use std::io::{BufReader, Read as _, Write as _};
+use std::sync::Arc;
+
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serverv2_machine::{BattleSetup, Checkpoint, Digest, RoomId, RuleSetId};
+use serverv2_raft::seldom;
+
+use super::stage::SavedStage;
+use super::{InputResult, REPLAY_CPU_FACTOR, Replica};
+use crate::engine::{BattleEngine, SetupError};
+
+const FORMAT: u8 = 1;
+/// Bytes of the JSON that are read at most.
+const TEXT_BYTES_MAX: u64 = 64 * 1024 * 1024;
+
+#[derive(Serialize, Deserialize)]
+struct Saved {
+    battle: Box<RawValue>,
+    stage: SavedStage,
+    results: Vec<InputResult>,
+    optional: [u32; 2],
+    digests: VecDeque<(u32, Digest)>,
+}
+
+impl Replica {
+    /// A checkpoint after the last input, if the battle has one and it is due.
+    pub fn checkpoint_if_due(&mut self) -> Option<Checkpoint> {
+        let saved = Saved {
+            battle: self.battle.save_if_due()?,
+            stage: self.stage.save(),
+            results: self.results.clone(),
+            optional: self.optional,
+            digests: self.digests.clone(),
+        };
+        let mut encoder = DeflateEncoder::new(vec![FORMAT], Compression::new(3));
+        encoder.write_all(&serde_json::to_vec(&saved).ok()?).ok()?;
+        Some(Checkpoint { after: self.last_input(), bytes: encoder.finish().ok()? })
+    }
+
+    /// A replica for a replay: at the checkpoint if that can be loaded, else before the first input.
+    pub fn resume(
+        room: RoomId,
+        setup: &Arc<BattleSetup>,
+        rule_set: Option<&RuleSetId>,
+        engine: &dyn BattleEngine,
+        checkpoint: Option<&Checkpoint>,
+    ) -> Result<Self, SetupError> {
+        let fresh = || {
+            let mut replica = Self::new(room, setup.clone(), rule_set, engine)?;
+            replica.be_patient(REPLAY_CPU_FACTOR);
+            Ok(replica)
+        };
+        let mut replica = fresh()?;
+        match checkpoint.map_or(Ok(()), |checkpoint| replica.load(&checkpoint.bytes)) {
+            Ok(()) => Ok(replica),
+            Err(error) => {
+                seldom!(warn, ""; room.id = %room, error, "a checkpoint can't be loaded: the battle is replayed from its start");
+                fresh()
+            }
+        }
+    }
+
+    fn load(&mut self, bytes: &[u8]) -> Result<(), String> {
+        let Some((&FORMAT, deflated)) = bytes.split_first() else {
+            return Err("it has an unknown format".to_owned());
+        };
+        let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
+        let text = std::io::read_to_string(text).map_err(|error| error.to_string())?;
+        let Saved { battle, stage, results, optional, digests } =
+            serde_json::from_str(&text).map_err(|error| error.to_string())?;
+        self.battle.load(&battle)?;
+        self.stage.load(stage)?;
+        (self.ready, self.results, self.optional) = ([true; 2], results, optional);
+        (self.digests, self.progress) = (digests, self.battle.progress());
+        Ok(())
+    }
+}

@@ -1,0 +1,187 @@
+//! Which teams a rule set takes. The checks come in the order in which clients make them, each with the code that clients
+//! know. What a pack doesn't say of a species can't be checked, and isn't.
+
+use serde::Deserialize;
+
+use super::numbers::{Between, Whole};
+use crate::pack::{Pack, Species};
+use crate::team::{Gender, PETS_MAX, Pet, Team};
+
+/// Something that is wrong with a team.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Complaint {
+    /// For programs.
+    pub code: &'static str,
+    /// For players: what is wrong, and what is allowed.
+    pub message: String,
+}
+
+impl Complaint {
+    fn new(code: &'static str, message: String) -> Self {
+        Self { code, message }
+    }
+}
+
+/// What a team must be like. The table `[team]` of a rule set's file.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct TeamRules {
+    pets: Between<1, { PETS_MAX as u32 }>,
+    levels: Between<1, 100>,
+    effort_total: Whole<0, 510>,
+    effort_each: Whole<0, 255>,
+    learned_skills_only: bool,
+    fitting_gender_only: bool,
+    each_species_once: bool,
+}
+
+impl Default for TeamRules {
+    fn default() -> Self {
+        Self {
+            pets: Between::ALL,
+            levels: Between::ALL,
+            effort_total: Whole(510),
+            effort_each: Whole(252),
+            learned_skills_only: true,
+            fitting_gender_only: true,
+            each_species_once: false,
+        }
+    }
+}
+
+impl TeamRules {
+    /// The rules as sentences for people.
+    pub(super) fn described(&self) -> Vec<String> {
+        let (total, each) = (self.effort_total.0, self.effort_each.0);
+        let switched = [
+            (self.learned_skills_only, "Skills: what the species has learned at the pet's level"),
+            (self.fitting_gender_only, "Gender: one that the species has"),
+            (self.each_species_once, "Each species once"),
+        ];
+        let always = [
+            format!("Pets: {}", self.pets),
+            format!("Levels: {}", self.levels),
+            format!("Effort values of a pet: at most {total}, and {each} in each stat"),
+        ];
+        let switched = switched.into_iter().filter(|(is_on, _)| *is_on);
+        always.into_iter().chain(switched.map(|(_, text)| text.to_owned())).collect()
+    }
+
+    /// All that is wrong with a team; `pack` says what its species are like.
+    pub(super) fn complaints(&self, team: &Team, pack: Option<&Pack>) -> Vec<Complaint> {
+        let pets = &team.team;
+        let known = || {
+            let species = |pet: &Pet| pack.and_then(|pack| pack.species(&pet.species));
+            pets.iter().filter_map(move |pet| Some((pet, species(pet)?)))
+        };
+        let mut found = Vec::from_iter(self.number(pets.len()));
+        found.extend(pets.iter().filter_map(|pet| self.level(pet)));
+        found.extend(pets.iter().flat_map(|pet| self.effort(pet)));
+        if self.learned_skills_only {
+            found.extend(known().flat_map(|(pet, species)| skills(pet, species)));
+        }
+        if self.fitting_gender_only {
+            found.extend(known().filter_map(|(pet, species)| gender(pet, species)));
+        }
+        if self.each_species_once {
+            found.extend(twins(pets));
+        }
+        found
+    }
+
+    fn number(&self, pets: usize) -> Option<Complaint> {
+        let number = u32::try_from(pets).unwrap_or(u32::MAX);
+        let code = beyond(&self.pets, number, ["TEAM_TOO_SMALL", "TEAM_TOO_LARGE"])?;
+        let text = format!("The number of pets is {number}. Allowed: {}", self.pets);
+        Some(Complaint::new(code, text))
+    }
+
+    fn level(&self, pet: &Pet) -> Option<Complaint> {
+        let code = beyond(&self.levels, pet.level, ["LEVEL_TOO_LOW", "LEVEL_TOO_HIGH"])?;
+        let text = format!("{} has level {}. Allowed: {}", pet.name, pet.level, self.levels);
+        Some(Complaint::new(code, text))
+    }
+
+    /// None is negative: such a team is none.
+    fn effort(&self, pet: &Pet) -> Vec<Complaint> {
+        let name = &pet.name;
+        let stats = pet.evs.named();
+        let total: u32 = stats.iter().map(|(_, points)| points).sum();
+        let (total_max, each_max) = (self.effort_total.0, self.effort_each.0);
+        let total = (total > total_max).then(|| {
+            let text = format!("{name} has {total} effort values. Allowed: at most {total_max}");
+            Complaint::new("EV_TOTAL_EXCEEDED", text)
+        });
+        let large = stats.into_iter().filter(|(_, points)| *points > each_max);
+        let each = large.map(|(stat, points)| {
+            let text =
+                format!("{name} has {points} effort values in {stat}. Allowed: at most {each_max}");
+            Complaint::new("EV_SINGLE_EXCEEDED", text)
+        });
+        total.into_iter().chain(each).collect()
+    }
+}
+
+/// The first code if a number is too small, the second one if it is too large.
+fn beyond<const MIN: u32, const MAX: u32>(
+    allowed: &Between<MIN, MAX>,
+    number: u32,
+    [too_small, too_large]: [&'static str; 2],
+) -> Option<&'static str> {
+    match number {
+        _ if number < *allowed.0.start() => Some(too_small),
+        _ if number > *allowed.0.end() => Some(too_large),
+        _ => None,
+    }
+}
+
+fn skills(pet: &Pet, species: &Species) -> Vec<Complaint> {
+    let wrong = |skill: &String| {
+        let entries = species.learnable.iter().filter(|entry| *entry.skill == **skill);
+        let (name, level, kind) = (&pet.name, pet.level, &species.id);
+        match entries.map(|entry| entry.level).min() {
+            None => {
+                let text = format!("{name} can't have {skill}: no {kind} learns it");
+                Some(Complaint::new("SKILL_NOT_AVAILABLE", text))
+            }
+            Some(from) if level < from => {
+                let text = format!(
+                    "{name} has level {level} and can't have {skill}. Allowed: from level {from} on"
+                );
+                Some(Complaint::new("SKILL_LEVEL_TOO_LOW", text))
+            }
+            Some(_) => None,
+        }
+    };
+    if species.learnable.is_empty() {
+        return Vec::new();
+    }
+    pet.skills.iter().filter_map(wrong).collect()
+}
+
+fn gender(pet: &Pet, species: &Species) -> Option<Complaint> {
+    let allowed = species.genders?;
+    let names: Vec<String> = allowed.iter().map(|gender| format!("{gender:?}")).collect();
+    let (name, names) = (&pet.name, names.join(" or "));
+    match pet.gender {
+        Some(gender) if !allowed.contains(&gender) => {
+            let text = format!("{name} can't have the gender {gender:?}. Allowed: {names}");
+            Some(Complaint::new("INVALID_GENDER", text))
+        }
+        None if !allowed.contains(&Gender::NoGender) => {
+            let text = format!("{name} needs a gender. Allowed: {names}");
+            Some(Complaint::new("GENDER_REQUIRED", text))
+        }
+        _ => None,
+    }
+}
+
+fn twins(pets: &[Pet]) -> impl Iterator<Item = Complaint> {
+    let repeated = |(at, pet): &(usize, &Pet)| {
+        pets[..*at].iter().any(|earlier| earlier.species == pet.species)
+    };
+    pets.iter().enumerate().filter(repeated).map(|(_, pet)| {
+        let text = format!("{} is another {}. Allowed: one of each species", pet.name, pet.species);
+        Complaint::new("DUPLICATE_PET_SPECIES", text)
+    })
+}

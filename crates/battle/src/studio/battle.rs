@@ -1,0 +1,343 @@
+//! One battle by a studio's own rules.
+//!
+//! The rules say what may be chosen, what happened, what each viewer sees and how it ended. The server adds what clients of
+//! any game need: `BATTLE_START`, `TURN_ACTION` whenever somebody is asked, and `BATTLE_END`. Rules whose `wire` is `battle`
+//! tell the first two themselves.
+//!
+//! A failure of the rules is kept ([`Battle::fault`]) and nothing moves any more; the host has the battle ended.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde_json::Value as Json;
+use serde_json::json;
+use serde_json::value::{RawValue, to_raw_value};
+use serverv2_machine::{
+    BattleSetup, EndReason, LeaveReason, LogTime, NanoId, Outcome, PlayerId, Seat, WallTime,
+};
+use serverv2_rules::{Desk, Order, Pool};
+use sha2::{Digest as _, Sha256};
+
+mod calls;
+mod checkpoint;
+mod offers;
+mod sight;
+
+use self::sight::Views;
+use super::described;
+use super::diary::Diary;
+use crate::clocks::Clocks;
+use crate::engine::{
+    AnimationRequest, AnimationStart, Battle, Call, ClockSnapshot, DISCONNECT, Progress, Selection,
+    SetupError, Sink, TrueEnd, Verdict, reason_on_wire,
+};
+use crate::rulesets::RuleSet;
+
+/// What a player's payload says who gives up, in every game.
+const SURRENDER: &str = "surrender";
+
+/// Where a battle stands.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Status {
+    Unstarted,
+    On,
+    Ended,
+}
+
+pub(super) struct StudioBattle {
+    pool: Arc<Pool>,
+    desk: Mutex<Desk>,
+    seed: [u8; 16],
+    battle_id: NanoId,
+    players: [PlayerId; 2],
+    /// As the rules get them.
+    setup: Box<RawValue>,
+    /// The rule set's id and settings, as the rules get them.
+    rule_set: Box<RawValue>,
+    /// Multiplies the CPU limit of a call.
+    patience: u32,
+    clocks: Clocks,
+    status: Status,
+    offers: [Vec<Arc<str>>; 2],
+    chosen: [u32; 2],
+    outcome: Option<Outcome>,
+    /// The true end reason: the rules' word, or the server's.
+    end_reason: Option<String>,
+    fault: Option<String>,
+    next_sequence: u64,
+    unheard: [u64; 2],
+    /// From which seed and at which time the rules were asked last: whoever looks changes neither.
+    last: (u32, u64),
+    views: Mutex<Views>,
+    /// The rules' CPU time at the last checkpoint, and how much of it that checkpoint took.
+    saved_at: Duration,
+    save_cost: Duration,
+    /// What happened, as authors replay it.
+    diary: Diary,
+    /// The first input's two times: the rules' clock is the log's, and shows dates.
+    began: (LogTime, WallTime),
+}
+
+impl StudioBattle {
+    pub(super) fn new(pool: &Arc<Pool>, setup: &BattleSetup) -> Result<Self, SetupError> {
+        let unreadable = |error: serde_json::Error| SetupError(format!("a team: {error}"));
+        let mut players = Vec::new();
+        for seat in &setup.players {
+            let team: Json = serde_json::from_str(&seat.team).map_err(unreadable)?;
+            players.push(json!({"id": seat.player, "name": seat.name, "team": team}));
+        }
+        let players = to_raw_value(&players).map_err(unreadable)?;
+        let hash = Sha256::new().chain_update(b"serverv2 studio battle").chain_update(setup.seed);
+        Ok(Self {
+            pool: pool.clone(),
+            desk: Mutex::new(pool.desk()),
+            seed: setup.seed,
+            battle_id: NanoId::from_entropy(&hash.finalize().into()),
+            players: setup.players.each_ref().map(|seat| seat.player),
+            setup: players,
+            rule_set: Box::default(),
+            patience: 1,
+            clocks: Clocks::new(setup.clocks, setup.at),
+            status: Status::Unstarted,
+            offers: Default::default(),
+            chosen: [0; 2],
+            outcome: None,
+            end_reason: None,
+            fault: None,
+            next_sequence: 0,
+            unheard: [0; 2],
+            last: (0, 0),
+            views: Mutex::default(),
+            saved_at: Duration::ZERO,
+            save_cost: Duration::ZERO,
+            diary: Diary::default(),
+            began: (setup.at, setup.wall),
+        })
+    }
+
+    fn tells_all(&self) -> bool {
+        self.pool.about().wire == "battle"
+    }
+
+    /// Who is asked.
+    fn pending(&self) -> impl Iterator<Item = Seat> {
+        let asks = self.status == Status::On && self.fault.is_none();
+        Seat::BOTH.into_iter().filter(move |seat| asks && !self.offers[seat.index()].is_empty())
+    }
+
+    /// A player has lost for a reason outside the rules: the outcome's, and its true word.
+    fn lose(
+        &mut self,
+        seat: Seat,
+        (reason, word): (EndReason, &'static str),
+        call: Call,
+        sink: &mut dyn Sink,
+    ) {
+        if self.outcome.is_some() {
+            return;
+        }
+        let started = self.status == Status::On;
+        let outcome = Outcome { winner: Some(seat.opponent()), reason };
+        sink.ending(TrueEnd { reason: word, fixed_words: self.tells_all() });
+        if !started {
+            self.forget_previews();
+        } else if self.pool.about().leave && self.fault.is_none() {
+            self.play(&Order::Leave { seat: seat.index(), reason: word }, call, None, sink);
+        }
+        self.end_reason = Some(word.to_owned());
+        // Whatever the rules make of it, and whatever has gone wrong before: he has lost.
+        if let Some(fault) = self.fault.take() {
+            tracing::warn!(fault, "the rules had failed when a player lost");
+        }
+        self.status = Status::Ended;
+        self.clocks.stop();
+        self.offers = Default::default();
+        // The rules may have said that they see an end, and told it.
+        if self.outcome.replace(outcome).is_none() {
+            self.tell_end(Some(seat.opponent().index()), reason_on_wire(reason), sink);
+        }
+    }
+}
+
+impl Battle for StudioBattle {
+    fn start(&mut self, call: Call, sink: &mut dyn Sink) -> Progress {
+        if self.status == Status::Unstarted {
+            self.clocks.settle(call.now);
+            self.status = Status::On;
+            let (players, rule_set) = (self.setup.clone(), self.rule_set.clone());
+            self.play(&Order::Start { players: &players, rule_set: &rule_set }, call, None, sink);
+        }
+        self.progress()
+    }
+
+    fn submit(
+        &mut self,
+        seat: Seat,
+        selection: &Selection,
+        call: Call,
+        sink: &mut dyn Sink,
+    ) -> (Verdict, Progress) {
+        self.clocks.settle(call.now);
+        let verdict = match self.judged(seat, selection) {
+            Ok(Some(offer)) => {
+                self.chosen[seat.index()] += 1;
+                if let Ok(choice) = RawValue::from_string(offer.to_string()) {
+                    let order = Order::Choose { seat: seat.index(), choice: &choice };
+                    self.play(&order, call, Some((seat, false)), sink);
+                }
+                Verdict::Accepted
+            }
+            Ok(None) => {
+                self.lose(seat, (EndReason::Surrender, SURRENDER), call, sink);
+                Verdict::Accepted
+            }
+            Err(verdict) => verdict,
+        };
+        (verdict, self.progress())
+    }
+
+    fn tick(&mut self, call: Call, sink: &mut dyn Sink) -> Progress {
+        if self.status != Status::On {
+            return self.progress();
+        }
+        self.clocks.settle(call.now);
+        if let Some(loser) = self.clocks.loser() {
+            let reason = EndReason::TotalTimeTimeout;
+            self.lose(loser, (reason, reason_on_wire(reason)), call, sink);
+            return self.progress();
+        }
+        for seat in Seat::BOTH {
+            if self.clocks.is_turn_over(seat) && self.pending().any(|asked| asked == seat) {
+                let order = Order::Timeout { seat: seat.index() };
+                self.play(&order, call, Some((seat, true)), sink);
+            }
+        }
+        self.progress()
+    }
+
+    fn start_animation(
+        &mut self,
+        animation: &AnimationRequest<'_>,
+        call: Call,
+        _sink: &mut dyn Sink,
+    ) -> (AnimationStart, Progress) {
+        self.clocks.settle(call.now);
+        let hash = Sha256::new().chain_update(self.seed).chain_update(call.input.to_le_bytes());
+        let id = NanoId::from_entropy(&hash.finalize().into());
+        let AnimationRequest { by, expected_ms, .. } = *animation;
+        let began = self.status == Status::On && self.clocks.begin_animation(id, by, expected_ms);
+        let start = match began {
+            true => AnimationStart::Started { id: id.to_string() },
+            false => AnimationStart::Disabled,
+        };
+        (start, self.progress())
+    }
+
+    fn end_animation(&mut self, id: &str, call: Call, _sink: &mut dyn Sink) -> Progress {
+        self.clocks.settle(call.now);
+        if let Ok(id) = id.parse() {
+            self.clocks.end_animation(id);
+        }
+        self.progress()
+    }
+
+    fn leave(
+        &mut self,
+        seat: Seat,
+        _reason: LeaveReason,
+        call: Call,
+        sink: &mut dyn Sink,
+    ) -> Progress {
+        self.clocks.settle(call.now);
+        self.lose(seat, (EndReason::Surrender, DISCONNECT), call, sink);
+        self.progress()
+    }
+
+    fn progress(&self) -> Progress {
+        let runs = self.status == Status::On && self.fault.is_none();
+        let wake_at = self.clocks.wake_at().filter(|_| runs);
+        Progress { pending: self.pending().collect(), wake_at, result: self.outcome }
+    }
+
+    fn available(&self, seat: Seat) -> Vec<Selection> {
+        self.offers[seat.index()].iter().cloned().map(Selection::Own).collect()
+    }
+
+    fn check(&self, seat: Seat, selection: &Selection) -> Verdict {
+        self.judged(seat, selection).map_or_else(|verdict| verdict, |_| Verdict::Accepted)
+    }
+
+    fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2] {
+        self.clocks.snapshots(self.players, now, wall)
+    }
+
+    fn animations(&self) -> usize {
+        self.clocks.animations()
+    }
+
+    fn read(&self, text: &str) -> Option<Selection> {
+        Some(Selection::Own(text.into()))
+    }
+
+    fn fault(&self) -> Option<&str> {
+        self.fault.as_deref()
+    }
+
+    fn record(&self) -> Option<String> {
+        let mut record =
+            self.diary.record(&self.pool, &self.seed, &self.setup, self.fault.as_deref())?;
+        record.rule_set = serde_json::from_str(self.rule_set.get()).ok();
+        let mut record = serde_json::to_value(record).ok()?;
+        if let Some(Outcome { winner, .. }) = self.outcome {
+            record["end"] = json!({"winner": winner.map(Seat::index), "reason": self.end_reason});
+        }
+        Some(record.to_string())
+    }
+
+    fn be_patient(&mut self, times: u32) {
+        self.patience = times;
+    }
+
+    fn set_rule_set(&mut self, rule_set: &RuleSet) {
+        self.rule_set = to_raw_value(&rule_set.for_rules()).unwrap_or_default();
+    }
+
+    fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+        self.resolved(seat, selection)
+    }
+
+    fn pause(&mut self, seat: Seat, ms: u32, call: Call) {
+        self.clocks.settle(call.now);
+        // Derived from the secret seed, so that no client can end the pause by `endAnimation`.
+        let hash = Sha256::new().chain_update(self.seed).chain_update(format!("pause {seat}"));
+        if self.status == Status::On {
+            self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
+        }
+    }
+
+    fn own_end_reason(&self) -> Option<&str> {
+        let is_own = self.outcome?.reason == EndReason::Rules;
+        self.end_reason.as_deref().filter(|_| is_own)
+    }
+
+    fn save_if_due(&mut self) -> Option<Box<RawValue>> {
+        self.saved()
+    }
+
+    fn load(&mut self, saved: &RawValue) -> Result<(), String> {
+        self.restore(saved)
+    }
+
+    fn is_cold(&self) -> bool {
+        self.fault.is_none() && self.desk.lock().is_cold()
+    }
+
+    fn warm_up(&mut self) {
+        if let Err(fault) = self.desk.get_mut().warm_up() {
+            let fault = described(&fault, self.pool.bundle());
+            self.fault = Some(format!("{fault}\nwhen the battle was replayed in a new process"));
+            self.clocks.stop();
+        }
+    }
+}

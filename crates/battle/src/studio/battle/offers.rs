@@ -1,0 +1,111 @@
+//! Matches a client's choice against the choices that the rules offer.
+
+use std::sync::Arc;
+
+use serde_json::{Value as Json, json};
+use serverv2_machine::Seat;
+
+use super::{SURRENDER, Status, StudioBattle};
+use crate::engine::{Selection, Verdict, Viewer, Visible};
+use crate::selection;
+use crate::view::View;
+
+/// Choices of one player in one battle; then he may choose no more, and his time runs out. So nobody can use up a battle's
+/// inputs to escape a defeat.
+const CHOICES_MAX: u32 = 2_000;
+
+impl StudioBattle {
+    /// What becomes of a choice, without doing anything.
+    pub(super) fn judged(
+        &self,
+        seat: Seat,
+        selection: &Selection,
+    ) -> Result<Option<Arc<str>>, Verdict> {
+        let Selection::Own(choice) = selection else { return Err(Verdict::NotLegal) };
+        if self.status != Status::On || self.fault.is_some() {
+            return Err(Verdict::NotLegal);
+        }
+        if let Some(offer) = find(&self.offers[seat.index()], choice) {
+            let may = self.chosen[seat.index()] < CHOICES_MAX;
+            return if may { Ok(Some(offer)) } else { Err(Verdict::NotLegal) };
+        }
+        let gives_up = serde_json::from_str::<Json>(choice).is_ok_and(|it| it["type"] == SURRENDER);
+        if gives_up { Ok(None) } else { Err(Verdict::NotLegal) }
+    }
+
+    /// See [`Battle::resolve`](super::Battle::resolve). The Raft log gets the offer's own text, which every build accepts.
+    pub(super) fn resolved(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
+        let judged = self.judged(seat, &selection);
+        if let Ok(Some(offer)) = judged {
+            return Ok(Selection::Own(offer));
+        }
+        let payload: Json = serde_json::from_str(&selection.to_log()).unwrap_or_default();
+        if !self.tells_all() || payload == json!({"type": SURRENDER}) {
+            return judged.map(|_| selection);
+        }
+        // Existing clients get the answers of the built-in engine.
+        let parsed = selection::parse(&payload, self.players[seat.index()]);
+        let parsed = parsed.map_err(|_| Verdict::Malformed)?;
+        if let Some(offer) = with_other_target(&self.offers[seat.index()], &payload) {
+            let selection = Selection::Own(offer);
+            return self.judged(seat, &selection).map(|_| selection);
+        }
+        judged.map(|_| selection).map_err(|verdict| self.unknown(seat, &parsed).unwrap_or(verdict))
+    }
+
+    /// The refusal of a choice that names a skill or pet which is nowhere in the player's view.
+    fn unknown(&self, seat: Seat, selection: &Selection) -> Option<Verdict> {
+        fn items<'a>(of: &'a Json, key: &str) -> impl Iterator<Item = &'a Json> + use<'a> {
+            of[key].as_array().into_iter().flatten()
+        }
+        let View::Own(view) = self.look(Viewer::Player(seat)) else { return None };
+        let pets: Vec<&Json> =
+            items(&view.state, "players").flat_map(|player| items(player, "team")).collect();
+        let mut skills = pets.iter().flat_map(|pet| items(pet, "skills"));
+        match selection {
+            _ if pets.is_empty() => None,
+            Selection::UseSkill { skill, .. } if !skills.any(|it| it["id"] == **skill) => {
+                Some(Verdict::UnknownSkill)
+            }
+            Selection::SwitchPet { pet } if !pets.iter().any(|it| it["id"] == **pet) => {
+                Some(Verdict::UnknownPet)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The offer that equals this choice. Keys may come in any order, and numbers compare as in JavaScript.
+fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
+    if let Some(offer) = offers.iter().find(|offer| ***offer == *choice) {
+        return Some(offer.clone());
+    }
+    let choice: Json = serde_json::from_str(choice).ok()?;
+    let is_it =
+        |offer: &&Arc<str>| serde_json::from_str(offer).is_ok_and(|offer| equal(&offer, &choice));
+    offers.iter().find(is_it).cloned()
+}
+
+/// The offer of the same skill with the other target. As with the built-in engine, the skill's own target counts.
+fn with_other_target(offers: &[Arc<str>], choice: &Json) -> Option<Arc<str>> {
+    let other = match choice.get("target")?.as_str()? {
+        "self" => "opponent",
+        _ => "self",
+    };
+    let mut choice = choice.clone();
+    choice["target"] = other.into();
+    find(offers, &choice.to_string())
+}
+
+fn equal(a: &Json, b: &Json) -> bool {
+    match (a, b) {
+        (Json::Number(a), Json::Number(b)) => a.as_f64() == b.as_f64(),
+        (Json::Array(a), Json::Array(b)) => {
+            a.len() == b.len() && a.iter().zip(b).all(|(a, b)| equal(a, b))
+        }
+        (Json::Object(a), Json::Object(b)) => {
+            a.len() == b.len() && a.iter().all(|(key, a)| b.get(key).is_some_and(|b| equal(a, b)))
+        }
+        _ => a == b,
+    }
+}

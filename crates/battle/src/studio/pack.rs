@@ -1,0 +1,86 @@
+//! Reads rules from a pack's folder, and packs them for the log.
+
+use std::io::{Read, Write};
+use std::path::{Path, PathBuf};
+
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use serde::Deserialize;
+use serverv2_base::text;
+use serverv2_rules::{BUNDLE_BYTES_MAX, Bundle};
+
+use crate::pack::PackError;
+use crate::pack::manifest::{self, ManifestText};
+use crate::rulesets::{self, RuleSets};
+
+/// Bytes of one file.
+const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
+
+#[derive(Deserialize)]
+struct Manifest {
+    id: String,
+    #[serde(default)]
+    version: String,
+    rules: Option<String>,
+}
+
+/// `None`: it is broken, and that of a pack of data, whose reader says what is wrong with it.
+fn manifest(folder: &Path) -> Result<Option<Manifest>, PackError> {
+    let text = ManifestText::in_folder(folder)?;
+    match text.parse() {
+        Err(error) if text.mentions("rules") => Err(error),
+        parsed => Ok(parsed.ok()),
+    }
+}
+
+/// The rules in this folder; `None` if the pack there brings none.
+pub fn read(folder: &Path) -> Result<Option<Bundle>, PackError> {
+    let read = |name: &str| {
+        let bytes = text::file::read_bytes(&folder.join(name), FILE_BYTES_MAX);
+        let saved = bytes.and_then(|bytes| text::file::as_saved(&bytes));
+        saved.map(|saved| text::file::plain(&saved))
+    };
+    let refuse = |file: &str, line, reason| PackError { file: file.into(), line, reason };
+    let Some(manifest) = manifest(folder)? else { return Ok(None) };
+    let Some(file) = manifest.rules else { return Ok(None) };
+    let is_below = Path::new(&file)
+        .components()
+        .all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir));
+    if !is_below {
+        let reason = format!("\"rules\" must name a file in the pack's folder, not {file:?}");
+        return Err(refuse(manifest::FILE, None, reason));
+    }
+    let source = read(&file).map_err(|reason| refuse(&file, None, reason))?;
+    // Without it, exceptions name lines of the bundle.
+    let map = read(&format!("{file}.map")).ok().map(Into::into);
+    let (id, version) = (manifest.id, manifest.version);
+    let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let rule_sets = rulesets::read(folder)?;
+    RuleSets::of_pack(&rule_sets)?;
+    let bundle = Bundle { id, version, file: name, source: source.into(), map, rule_sets };
+    bundle.checked().map(Some).map_err(|error| refuse(&file, None, error.to_string()))
+}
+
+/// The files that a change of the rules in this folder changes.
+pub fn files(folder: &Path) -> Vec<PathBuf> {
+    let rules = manifest(folder).ok().flatten().and_then(|manifest| manifest.rules);
+    let rules = rules.into_iter().flat_map(|file| [folder.join(&file), folder.join(file + ".map")]);
+    let rule_sets = rulesets::paths(folder).unwrap_or_default();
+    std::iter::once(folder.join(manifest::FILE)).chain(rules).chain(rule_sets).collect()
+}
+
+/// The bundle as the log keeps it.
+pub fn deflate(bundle: &Bundle) -> std::io::Result<Vec<u8>> {
+    let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
+    encoder.write_all(&serde_json::to_vec(bundle)?)?;
+    encoder.finish()
+}
+
+/// What [`deflate`] made; `None`: something else did.
+pub fn inflate(packed: &[u8]) -> Option<Bundle> {
+    // Texts in JSON are at most six times as long.
+    let mut text = Vec::new();
+    DeflateDecoder::new(packed).take(6 * BUNDLE_BYTES_MAX).read_to_end(&mut text).ok()?;
+    serde_json::from_slice(&text).ok()
+}

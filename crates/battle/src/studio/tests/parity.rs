@@ -1,0 +1,211 @@
+//! What scripted battles share with built-in ones: views, spectators, end reasons, choices, and rebuilds.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use serverv2_machine::{Checkpoint, EndReason, Input, LeaveReason, LogTime, Seat};
+
+use super::{COUNTING, Table, bundle};
+use crate::engine::{Selection, Verdict, Viewer};
+use crate::replica::Replica;
+use crate::studio::StudioEngine;
+
+/// Each hit takes 1 of 9 points in each of two steps, and a third that only the last message shows.
+const HITTING: &str = "module.exports = {
+  wire: 'battle',
+  start(players, tell, ruleSet) {
+    tell('all', 'BATTLE_START', {});
+    return { ids: players.map((it) => it.id), hp: 9, ruleSet: ruleSet.id };
+  },
+  choices: (state, seat) => [{ type: 'use-skill', player: state.ids[seat], skill: 'hit', target: 'opponent' }],
+  choose(state, seat, choice, tell) {
+    for (const type of ['DAMAGE', 'NOISE', 'DAMAGE']) {
+      state.hp -= type === 'DAMAGE' ? 1 : 0;
+      tell('all', type, { roll: Math.random() });
+    }
+    tell(seat, 'SECRET', {});
+    tell('all', 'SKILL_USE_END', {});
+    state.hp -= 1;
+  },
+  leave(state, seat, tell, reason) {
+    tell('all', 'LEFT', { reason });
+  },
+  changes: (state, viewer, { type }) => type === 'DAMAGE' && [[['hp'], state.hp]],
+  view: ({ ids, hp, ruleSet }, viewer) =>
+    ({ status: 'OnBattle', viewer, hp, ruleSet, players: ids.map((id) => ({ id, team: [{ id, skills: [{ id: 'hit' }] }] })) }),
+  save: (state) => state,
+  load: (saved) => saved,
+  end: (state) => state.hp <= 0 && { winner: 0, reason: 'all_pet_fainted' },
+};";
+
+fn hit(seat: Seat) -> Value {
+    let player = seat.to_string().repeat(21);
+    json!({"type": "use-skill", "player": player, "skill": "hit", "target": "opponent"})
+}
+
+fn last_message(table: &Table) -> Value {
+    table.clients[0].heard.lock().last().unwrap().clone()
+}
+
+#[test]
+fn existing_clients_find_themselves_in_the_state_before_ready() {
+    let mut table = Table::unstarted(HITTING);
+    let view = json!(table.replica.battle().look(Viewer::Player(Seat::B)));
+    assert_eq!((&view["status"], &view["viewer"]), (&json!("Unstarted"), &json!(1)));
+    assert_eq!(view["players"][1]["id"], "B".repeat(21));
+    assert_eq!(view["ruleSet"], "casual_standard_ruleset");
+    assert_eq!(view.get("sequenceId"), None);
+    table.start();
+    table.check_copies();
+    assert_eq!(table.replica.digest(), Table::of(HITTING).replica.digest());
+    let plain = Table::unstarted(COUNTING);
+    assert_eq!(json!(plain.replica.battle().look(Viewer::Player(Seat::A))), json!({}));
+}
+
+#[test]
+fn each_message_carries_its_change_and_the_last_one_the_rest() {
+    let mut table = Table::of(HITTING);
+    table.choose(Seat::A, &hit(Seat::A));
+    let deltas = |seat: usize| {
+        let heard = table.clients[seat].heard.lock();
+        json!(heard[1..].iter().map(|it| &it["stateDelta"]["hp"]).collect::<Vec<_>>())
+    };
+    assert_eq!(deltas(0), json!([[9, 8], null, [8, 7], null, [7, 6]]));
+    assert_eq!(deltas(1), json!([[9, 8], null, [8, 7], [7, 6]]));
+    table.check_copies();
+}
+
+#[test]
+fn spectators_get_their_own_view_and_no_private_message() {
+    let mut table = Table::of(HITTING);
+    table.choose(Seat::A, &hit(Seat::A));
+    let heard = Arc::new(Mutex::new(Vec::new()));
+    let shared = heard.clone();
+    table.replica.observe_as(Viewer::Spectator, Box::new(move |it| shared.lock().push(json!(it))));
+    let view = json!(table.replica.battle().look(Viewer::Spectator));
+    assert_eq!((&view["viewer"], &view["sequenceId"]), (&json!("spectator"), &json!(4)));
+    table.choose(Seat::B, &hit(Seat::B));
+    let heard = heard.lock();
+    let numbered: Vec<_> = heard.iter().map(|it| json!([it["sequenceId"], it["type"]])).collect();
+    let expected = json!([[5, "DAMAGE"], [6, "NOISE"], [7, "DAMAGE"], [8, "SKILL_USE_END"]]);
+    assert_eq!(json!(numbered), expected);
+    assert_eq!(heard[0]["stateDelta"], json!({"hp": [6, 5]}));
+}
+
+#[test]
+fn a_disconnect_is_named_beside_the_fixed_word_or_in_its_place() {
+    let leave = Input::Leave(Seat::B, LeaveReason::GraceExpired);
+    let mut fixed = Table::of(HITTING);
+    fixed.input(leave.clone());
+    assert_eq!(fixed.clients[0].heard.lock()[1]["data"], json!({"reason": "disconnect"}));
+    let end = last_message(&fixed);
+    assert_eq!([&end["data"]["reason"], &end["endReason"]], ["surrender", "disconnect"]);
+    let record: Value = serde_json::from_str(&fixed.replica.battle().record().unwrap()).unwrap();
+    assert_eq!(record["end"], json!({"winner": 0, "reason": "disconnect"}));
+
+    let (mut plain, mut given_up) = (Table::of(COUNTING), Table::of(COUNTING));
+    plain.input(leave);
+    given_up.choose(Seat::B, &json!({"type": "surrender"}));
+    assert_eq!(last_message(&plain)["data"]["reason"], "disconnect");
+    assert_eq!(last_message(&given_up)["data"]["reason"], "surrender");
+    // Released builds send `surrender` for both, and replicas of all builds must agree.
+    assert_eq!(plain.replica.digest(), given_up.replica.digest());
+}
+
+#[test]
+fn a_known_word_of_the_rules_becomes_the_outcome() {
+    let mut table = Table::of(HITTING);
+    for _ in 0..3 {
+        table.choose(Seat::A, &hit(Seat::A));
+    }
+    assert_eq!(table.replica.end().unwrap().0.reason, EndReason::AllPetFainted);
+    assert_eq!(table.replica.battle().own_end_reason(), None);
+}
+
+#[test]
+fn a_choice_is_logged_as_it_was_offered_or_refused_as_by_the_built_in_engine() {
+    let resolve = |table: &Table, text: &str| {
+        let resolved = table.replica.battle().resolve(Seat::A, Selection::Own(text.into()));
+        resolved.map(|selection| serde_json::from_str::<Value>(&selection.to_log()).unwrap())
+    };
+    let plain = Table::of(COUNTING);
+    assert_eq!(resolve(&plain, r#"{"of":"a","add":1.0}"#), Ok(json!({"add": 1, "of": "a"})));
+    assert_eq!(resolve(&plain, r#"{"of":"a","add":1.5}"#), Err(Verdict::NotLegal));
+    let table = Table::of(HITTING);
+    let with = |key: &str, value: &str| {
+        let mut choice = hit(Seat::A);
+        choice[key] = value.into();
+        resolve(&table, &choice.to_string())
+    };
+    assert_eq!(with("target", "self"), Ok(hit(Seat::A)));
+    assert_eq!(with("skill", "other"), Err(Verdict::UnknownSkill));
+    assert_eq!(with("player", &"B".repeat(21)), Err(Verdict::Malformed));
+    assert!(resolve(&table, r#"{"type":"surrender"}"#).is_ok());
+}
+
+#[test]
+fn a_pause_costs_no_clock_time_and_ends_by_itself() {
+    let mut table = Table::of(COUNTING);
+    let deadline = table.replica.progress().wake_at.unwrap();
+    table.input(Input::Pause { seat: Seat::A, ms: 90_000 });
+    table.now += 70_000;
+    table.input(Input::Pause { seat: Seat::A, ms: 0 });
+    assert_eq!(table.replica.progress().wake_at, Some(deadline.plus_ms(71_000)));
+    table.input(Input::Pause { seat: Seat::B, ms: 5_000 });
+    assert_eq!(table.replica.progress().wake_at, Some(LogTime(table.now + 5_000)));
+}
+
+/// The battle after one hit, and a checkpoint of it. `start` computes until one is due.
+fn checkpointed(source: &str) -> (Table, Checkpoint, StudioEngine) {
+    let busy = |rounds: u64| {
+        let work = format!("for (let at = 0; at < {rounds}; at += 1); tell('all', 'BATTLE_START'");
+        source.replace("tell('all', 'BATTLE_START'", &work)
+    };
+    let mut sources = (18..32).map(|power| busy(1 << power));
+    let found = sources.find_map(|source| {
+        let mut table = Table::of(&source);
+        table.choose(Seat::A, &hit(Seat::A));
+        let checkpoint = table.replica.checkpoint_if_due()?;
+        Some((table, checkpoint, StudioEngine::new(bundle(&source)).unwrap()))
+    });
+    found.expect("enough work makes a checkpoint due")
+}
+
+#[test]
+fn a_battle_goes_on_from_a_checkpoint_as_if_it_had_been_replayed() {
+    let (mut original, checkpoint, engine) = checkpointed(HITTING);
+    assert_eq!(original.replica.checkpoint_if_due(), None);
+    let (room, setup) = (original.replica.room(), original.replica.setup());
+    let replica = Replica::resume(room, setup, None, &engine, Some(&checkpoint)).unwrap();
+    assert_eq!(replica.last_input(), 3);
+    let mut resumed = Table { replica, clients: original.clients.clone(), now: original.now };
+    for seat in Seat::BOTH {
+        assert_eq!(resumed.replica.progress(), original.replica.progress());
+        original.choose(seat, &hit(seat));
+        resumed.choose(seat, &hit(seat));
+    }
+    assert!(original.replica.end().is_some());
+    assert_eq!(resumed.replica.end(), original.replica.end());
+    let outside = |table: &Table| {
+        let battle = table.replica.battle();
+        (battle.record(), battle.look(Viewer::Player(Seat::B)))
+    };
+    assert_eq!(outside(&resumed), outside(&original));
+}
+
+#[test]
+fn a_checkpoint_that_is_damaged_or_loads_wrongly_is_ignored() {
+    let start_of = |table: &Table, engine: &StudioEngine, checkpoint: &Checkpoint| {
+        let (room, setup) = (table.replica.room(), table.replica.setup());
+        Replica::resume(room, setup, None, engine, Some(checkpoint)).unwrap().last_input()
+    };
+    let (table, whole, engine) = checkpointed(HITTING);
+    for length in [0, 1, whole.bytes.len() / 2] {
+        let cut = Checkpoint { bytes: whole.bytes[..length].to_vec(), ..whole };
+        assert_eq!(start_of(&table, &engine, &cut), 0);
+    }
+    let wrong = HITTING.replace("(saved) => saved", "(saved) => ({ ...saved, ids: [] })");
+    let (table, checkpoint, engine) = checkpointed(&wrong);
+    assert_eq!(start_of(&table, &engine, &checkpoint), 0);
+}

@@ -1,0 +1,173 @@
+//! Which teams pass the gate, for each kind of engine and rule set.
+
+use serverv2_rules::Bundle;
+
+use super::*;
+use crate::builtin::BuiltinEngine;
+use crate::starter::sample_team;
+use crate::studio::StudioEngine;
+
+const CASUAL: &str = "casual_standard_ruleset";
+const COMPETITIVE: &str = "competitive_ruleset";
+
+fn ann() -> PlayerId {
+    "a".repeat(21).parse().unwrap()
+}
+
+/// Valid pets of the starter pack, of level 100 and without ids.
+fn pets() -> Json {
+    let mut pets = sample_team(ann(), "Ann", 0)["team"].take();
+    for pet in pets.as_array_mut().unwrap() {
+        pet.as_object_mut().unwrap().remove("id");
+    }
+    pets
+}
+
+fn pets_with(key: &str, value: Json) -> Json {
+    let mut pets = pets();
+    pets[0][key] = value;
+    pets
+}
+
+fn builtin() -> BuiltinEngine {
+    BuiltinEngine::new(Pack::starter().into())
+}
+
+/// Rules with these further properties. The rule set `cup` allows levels up to 50, `open` says nothing about teams.
+fn studio(more: &str) -> StudioEngine {
+    let source = format!(
+        "module.exports = {{ start: () => ({{}}), choices: () => [1], choose() {{}}, end() {{}}, {more} }}"
+    );
+    let files =
+        [("cup.toml", "id = 'cup'\n[team]\nlevels = [1, 50]"), ("open.toml", "id = 'open'")];
+    let bundle = Bundle {
+        id: "test".into(),
+        version: "1".into(),
+        file: "rules.js".into(),
+        source: source.into(),
+        map: None,
+        rule_sets: files.map(|(name, text)| (name.to_owned(), text.into())).into(),
+    };
+    StudioEngine::new(bundle.into()).unwrap()
+}
+
+fn admit_for(
+    engine: &dyn BattleEngine,
+    candidate: &Candidate,
+    choice: &RuleSetChoice,
+    purpose: Purpose,
+) -> Result<Json, String> {
+    let mut count = 0;
+    let mut fresh = || {
+        count += 1;
+        format!("{count:021}").parse().unwrap()
+    };
+    let admitted = admit(engine, candidate, choice, purpose, &mut fresh);
+    admitted.map(|it| stored_team(&it.team)).map_err(|refused| refused.to_string())
+}
+
+fn named(id: &str) -> RuleSetChoice {
+    RuleSetChoice::Named(id.parse().unwrap())
+}
+
+fn check(engine: &dyn BattleEngine, rule_set: &str, team: Json) -> Result<Json, String> {
+    admit_for(engine, &Candidate::named(ann(), "Ann", team), &named(rule_set), Purpose::Battle)
+}
+
+#[test]
+fn both_engines_refuse_pets_with_the_same_words() {
+    let (builtin, studio) = (builtin(), studio("wire: 'battle'"));
+    let evs = json!({"hp": 253, "atk": 0, "def": 0, "spa": 0, "spd": 0, "spe": 0});
+    for (rule_set, team) in [
+        (CASUAL, pets_with("level", json!(9_999))),
+        (CASUAL, pets_with("nature", Json::Null)),
+        (CASUAL, pets_with("name", json!("n".repeat(65)))),
+        (CASUAL, pets_with("name", json!("A\u{0}"))),
+        (CASUAL, pets_with("evs", evs)),
+        (COMPETITIVE, pets()),
+        (COMPETITIVE, json!(["one"])),
+        (COMPETITIVE, json!([])),
+        ("gone", pets()),
+    ] {
+        let refusal = check(&builtin, rule_set, team.clone()).unwrap_err();
+        assert_eq!(check(&studio, rule_set, team), Err(refusal));
+    }
+}
+
+#[test]
+fn rules_with_the_battle_wire_get_ids_and_the_keys_that_the_server_does_not_know() {
+    let sent = pets_with("item", json!({"uses": 2}));
+    let kept = check(&studio("wire: 'battle'"), CASUAL, sent.clone()).unwrap();
+    assert_eq!(
+        (&kept[0]["item"], &kept[0]["id"]),
+        (&sent[0]["item"], &json!(format!("{:021}", 1)))
+    );
+    assert_eq!(check(&studio(""), CASUAL, sent.clone()), Ok(sent.clone()));
+    assert_eq!(check(&builtin(), CASUAL, sent).unwrap()[0]["item"], Json::Null);
+
+    let large = pets_with("notes", json!("x".repeat(TEAM_BYTES_MAX)));
+    assert_eq!(check(&studio("wire: 'battle'"), CASUAL, large).unwrap()[0]["notes"], Json::Null);
+}
+
+#[test]
+fn a_team_that_is_no_list_of_pets_passes_only_where_nothing_asks_for_pets() {
+    let own_pets = json!([{"species": "pet_own", "level": 500}]);
+    let with_samples = |team: &Json| studio(&format!("wire: 'battle', teams: [{team}]"));
+    let passes = |engine: &StudioEngine, team: &Json| {
+        [CASUAL, "open", COMPETITIVE, "cup"].map(|id| check(engine, id, team.clone()).is_ok())
+    };
+    let (cards, battle, plain) = (json!(["one"]), studio("wire: 'battle'"), studio(""));
+    assert_eq!(passes(&plain, &cards), [true, true, true, false]);
+    assert_eq!(passes(&plain, &own_pets), [false; 4]);
+    assert_eq!(passes(&battle, &cards), [true, true, false, false]);
+    assert_eq!(passes(&battle, &own_pets), [false; 4]);
+    assert_eq!(passes(&with_samples(&own_pets), &own_pets), [true, true, false, false]);
+    assert_eq!(passes(&with_samples(&pets()), &cards), [false; 4]);
+}
+
+#[test]
+fn a_team_of_another_format_is_never_shortened() {
+    let engine = studio("");
+    let too_large = Err(too_large().to_string());
+    assert_eq!(check(&engine, CASUAL, json!({"deck": "x".repeat(TEAM_BYTES_MAX)})), too_large);
+    let unread = Candidate::queued(ann(), Some(&json!({"team": {}})), None);
+    assert_eq!(admit_for(&engine, &unread, &RuleSetChoice::Legacy, Purpose::Battle), too_large);
+}
+
+#[test]
+fn only_the_built_in_casual_rule_set_is_lenient_with_clients_without_rule_sets() {
+    let genderless = Candidate::named(ann(), "Ann", pets_with("gender", json!("NoGender")));
+    let passes = |choice| admit_for(&builtin(), &genderless, &choice, Purpose::Battle).is_ok();
+    let choices = [RuleSetChoice::Legacy, RuleSetChoice::Default, named(CASUAL)];
+    assert_eq!(choices.map(passes), [true, false, false]);
+}
+
+#[test]
+fn the_pack_and_the_rules_judge_only_battles_that_the_server_plays() {
+    let passes = |engine: &dyn BattleEngine, rule_set, team: Json| {
+        let candidate = Candidate::named(ann(), "Ann", team);
+        [Purpose::Battle, Purpose::PeerBattle, Purpose::Seat]
+            .map(|purpose| admit_for(engine, &candidate, &named(rule_set), purpose).is_ok())
+    };
+    let unknown = pets_with("species", json!("pet_unknown"));
+    assert_eq!(passes(&builtin(), CASUAL, unknown), [false, true, true]);
+    assert_eq!(passes(&studio("checkTeam: () => 'no'"), CASUAL, pets()), [false, true, true]);
+    assert_eq!(passes(&builtin(), COMPETITIVE, pets()), [false, false, true]);
+}
+
+#[test]
+fn a_stored_team_passes_again_unchanged_for_either_engine() {
+    let (builtin, studio) = (builtin(), studio("wire: 'battle'"));
+    let engines: [&dyn BattleEngine; 2] = [&builtin, &studio];
+    for first in engines {
+        let candidate = Candidate::named(ann(), "Ann", pets());
+        let mut fresh = serverv2_base::system::random::nano_id;
+        let text =
+            admit(first, &candidate, &named(CASUAL), Purpose::Battle, &mut fresh).unwrap().team;
+        for second in engines {
+            let stored = Candidate::stored(ann(), "Ann", &text);
+            let again = admit_for(second, &stored, &named(CASUAL), Purpose::Battle);
+            assert_eq!(again, Ok(stored_team(&text)));
+        }
+    }
+}

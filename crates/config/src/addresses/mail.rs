@@ -1,0 +1,69 @@
+//! Mail addresses, and names with which mail servers are greeted.
+
+use email_address::EmailAddress;
+use url::Host;
+
+/// Whether it can stand on an envelope and in a header, and is one address there.
+pub fn is_address(text: &str) -> bool {
+    let Some((user, domain)) = text.rsplit_once('@') else { return false };
+    let breaks_out =
+        |letter: char| letter.is_control() || matches!(letter, '<' | '>' | '\u{2028}' | '\u{2029}');
+    let in_ascii = || Host::parse(domain).map(|host| host.to_string()).unwrap_or_default();
+    !text.contains(breaks_out)
+        && EmailAddress::is_valid_local_part(user)
+        && (EmailAddress::is_valid_domain(domain) || EmailAddress::is_valid_domain(&in_ascii()))
+}
+
+/// What an address has behind its `@`.
+pub fn domain_of(address: &str) -> &str {
+    address.rsplit('@').next().unwrap_or_default()
+}
+
+/// Whether a relay can be greeted with it: a host name, or an address in brackets.
+pub(crate) fn is_greeting(text: &str) -> bool {
+    let literal = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
+    match literal {
+        Some(ip) => ip.strip_prefix("IPv6:").unwrap_or(ip).parse::<std::net::IpAddr>().is_ok(),
+        None => is_host_name(text),
+    }
+}
+
+/// Labels of letters, digits and hyphens; the last one is no number, or it would be an address.
+pub fn is_host_name(text: &str) -> bool {
+    let label_fine = |label: &str| {
+        (1..=63).contains(&label.len())
+            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+            && !label.starts_with('-')
+            && !label.ends_with('-')
+    };
+    let last = text.rsplit('.').next().unwrap_or_default();
+    text.len() <= 253
+        && text.split('.').all(label_fine)
+        && !last.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_can_not_say_anything_else_to_a_relay() {
+        for good in ["ann@game.example", "a+b@例子.中国", "安@game.example", "a@[10.0.0.1]"] {
+            assert!(is_address(good), "{good}");
+        }
+        for bad in ["a@x.example\r\nDATA", "\"a> NOTIFY=\"@x.example", "a@[x>]", "a@", "@x.example"]
+        {
+            assert!(!is_address(bad), "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_greeting_is_a_host_name_or_an_address_in_brackets() {
+        for good in ["mail.example", "game", "[203.0.113.5]", "[IPv6:2001:db8::1]"] {
+            assert!(is_greeting(good), "{good}");
+        }
+        for bad in ["", "203.0.113.5", "a b", "a\r\nMAIL", "[x]", &"a".repeat(64)] {
+            assert!(!is_greeting(bad), "{bad}");
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! Connection strings as people have them: PostgreSQL's own, those that hosters and poolers show, and such
+//! with a password that nobody has encoded. What a string leaves open, the variables `PGHOST`, `PGPASSWORD`
+//! and so on say, as they do for `psql`.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::Path;
+
+use serverv2_base::text::secret::Secret;
+use tokio_postgres::config::ChannelBinding;
+
+pub mod passfile;
+mod text;
+mod tls;
+
+pub use tls::{Authorities, Mode, Wish};
+
+/// What a connection string may say, and the variable that says it otherwise.
+const PARAMETERS: [(&str, &str); 15] = [
+    ("host", "PGHOST"),
+    ("hostaddr", "PGHOSTADDR"),
+    ("port", "PGPORT"),
+    ("dbname", "PGDATABASE"),
+    ("user", "PGUSER"),
+    ("password", "PGPASSWORD"),
+    ("passfile", "PGPASSFILE"),
+    ("options", "PGOPTIONS"),
+    ("sslmode", "PGSSLMODE"),
+    ("sslrootcert", "PGSSLROOTCERT"),
+    ("sslcert", "PGSSLCERT"),
+    ("sslkey", "PGSSLKEY"),
+    ("sslnegotiation", "PGSSLNEGOTIATION"),
+    ("channel_binding", "PGCHANNELBINDING"),
+    ("target_session_attrs", "PGTARGETSESSIONATTRS"),
+];
+/// What others put there for their own sake. Nothing is lost without it: this server works through poolers
+/// as it is, and has a setting for the number of its connections.
+const NEEDLESS: [&str; 12] = [
+    "application_name",
+    "client_encoding",
+    "connect_timeout",
+    "connection_limit",
+    "fallback_application_name",
+    "pgbouncer",
+    "pool_timeout",
+    "prepared_statements",
+    "statement-cache-capacity",
+    "statement_cache_size",
+    "supa",
+    "workaround",
+];
+/// Where PostgreSQL's socket is, if no host is named.
+const SOCKET_FOLDERS: [&str; 3] = ["/var/run/postgresql", "/private/tmp", "/tmp"];
+const PORT: u16 = 5432;
+/// What Supabase's page has in the place of the password.
+const PLACEHOLDER: &str = "[YOUR-PASSWORD]";
+
+/// One server that may be the database's.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Host {
+    /// A name, an address, or the folder of a socket.
+    pub name: String,
+    /// Where it is, if that needn't be looked up.
+    pub address: Option<IpAddr>,
+    pub port: u16,
+    pub password: Option<Secret>,
+}
+
+/// What a connection string means.
+#[derive(Clone, Debug)]
+pub struct Target {
+    pub hosts: Vec<Host>,
+    pub user: Option<String>,
+    pub database: Option<String>,
+    pub options: Option<String>,
+    pub tls: Wish,
+    pub binding: ChannelBinding,
+    /// Whether a server that takes no writes is as good as none.
+    pub must_write: bool,
+    /// What its owner should hear about it.
+    pub warnings: Vec<String>,
+}
+
+/// What a connection string means here and now.
+pub(crate) fn target(text: &str) -> Result<Target, String> {
+    read(text, &|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
+}
+
+fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target, String> {
+    let mut said = text::parts(text)?;
+    let mut warnings = Vec::new();
+    // As JDBC says it.
+    if said.remove("ssl").is_some_and(|value| value == "true") {
+        said.entry("sslmode".into()).or_insert_with(|| "require".into());
+    }
+    let is_known = |name: &str| PARAMETERS.iter().any(|(known, _)| *known == name);
+    let unknown: Vec<&str> = said
+        .iter()
+        .filter(|(name, value)| {
+            let is_default = *name == "schema" && *value == "public";
+            !is_known(name) && !NEEDLESS.contains(&name.as_str()) && !is_default
+        })
+        .map(|(name, _)| name.as_str())
+        .collect();
+    if !unknown.is_empty() {
+        warnings.push(format!("these parameters mean nothing here: {}", unknown.join(", ")));
+    }
+    for (name, of) in PARAMETERS {
+        // An address of the string's own is not mixed with another one's parts.
+        let is_elsewhere = name == "hostaddr" && said.contains_key("host");
+        if !said.contains_key(name)
+            && !is_elsewhere
+            && let Some(value) = variable(of)
+        {
+            said.insert(name.into(), value);
+        }
+    }
+    let take = |name: &str| said.get(name).filter(|value| !value.is_empty()).cloned();
+    if take("password").is_some_and(|password| password == PLACEHOLDER) {
+        return Err(format!("put the database's password in the place of {PLACEHOLDER}"));
+    }
+    let must_write = match take("target_session_attrs").as_deref() {
+        None | Some("any") => false,
+        Some("read-write" | "primary") => true,
+        Some("read-only" | "standby" | "prefer-standby") => {
+            return Err(
+                "target_session_attrs must be any, read-write or primary: players are written \
+                        there, which a standby refuses"
+                    .into(),
+            );
+        }
+        Some(_) => return Err("target_session_attrs must be any, read-write or primary".into()),
+    };
+    let binding = match take("channel_binding").as_deref() {
+        None | Some("prefer") => ChannelBinding::Prefer,
+        Some("disable") => ChannelBinding::Disable,
+        Some("require") => ChannelBinding::Require,
+        Some(_) => return Err("channel_binding must be disable, prefer or require".into()),
+    };
+    let (user, database) = (take("user"), take("dbname"));
+    Ok(Target {
+        hosts: hosts(&said, user.as_deref(), database.as_deref(), &mut warnings)?,
+        tls: tls(&take, &mut warnings)?,
+        options: take("options"),
+        user,
+        database,
+        binding,
+        must_write,
+        warnings,
+    })
+}
+
+fn hosts(
+    said: &BTreeMap<String, String>,
+    user: Option<&str>,
+    database: Option<&str>,
+    warnings: &mut Vec<String>,
+) -> Result<Vec<Host>, String> {
+    let list = |name: &str| -> Vec<&str> {
+        let value = said.get(name).map(String::as_str).unwrap_or_default();
+        if value.is_empty() { Vec::new() } else { value.split(',').collect() }
+    };
+    let (names, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
+    let count = names.len().max(addresses.len()).max(1);
+    if ![names.len(), addresses.len()].iter().all(|len| [0, count].contains(len))
+        || ![0, 1, count].contains(&ports.len())
+    {
+        return Err("host, hostaddr and port must name as many servers as each other".into());
+    }
+    let mut hosts = Vec::new();
+    for at in 0..count {
+        let address = addresses.get(at).filter(|address| !address.is_empty());
+        let address: Option<IpAddr> = address
+            .map(|address| address.parse().map_err(|_| "hostaddr must be an IP address"))
+            .transpose()?;
+        let port = match ports.get(at).or_else(|| ports.first()).filter(|port| !port.is_empty()) {
+            Some(port) => port.parse().ok().filter(|port| *port > 0),
+            None => Some(PORT),
+        };
+        let port = port.ok_or("its port must be a number from 1 to 65535")?;
+        let named = names.get(at).filter(|name| !name.is_empty());
+        let name = match (named, address) {
+            (Some(name), _) => (*name).to_owned(),
+            (None, Some(address)) => address.to_string(),
+            (None, None) => here(port),
+        };
+        let password = said.get("password").cloned().or_else(|| {
+            let file = said.get("passfile").map(String::as_str);
+            passfile::password(file, [&name, &port.to_string()], [user, database], warnings)
+        });
+        let password = password.map(Secret::new);
+        hosts.push(Host { name, address, port, password });
+    }
+    Ok(hosts)
+}
+
+/// The server on this machine.
+fn here(port: u16) -> String {
+    let is_there = |folder: &&str| Path::new(folder).join(format!(".s.PGSQL.{port}")).exists();
+    SOCKET_FOLDERS.into_iter().find(|folder| is_there(folder)).unwrap_or("localhost").to_owned()
+}
+
+fn tls(take: &dyn Fn(&str) -> Option<String>, warnings: &mut Vec<String>) -> Result<Wish, String> {
+    let authorities = match take("sslrootcert") {
+        None => None,
+        Some(system) if system == "system" => Some(Authorities::System),
+        Some(file) => Some(Authorities::given(file)),
+    };
+    let mode = match take("sslmode") {
+        None if authorities == Some(Authorities::System) => Mode::VerifyFull,
+        None => Mode::Prefer,
+        Some(mode) => Mode::parse(&mode)
+            .ok_or("sslmode must be disable, allow, prefer, require, verify-ca or verify-full")?,
+    };
+    if authorities == Some(Authorities::System) && mode != Mode::VerifyFull {
+        return Err(
+            "sslrootcert=system needs sslmode=verify-full: everybody can have a certificate \
+                    of a public authority"
+                .into(),
+        );
+    }
+    if let Some(Authorities::File(file)) = &authorities
+        && !mode.must_verify()
+        && mode != Mode::Disable
+        && !Path::new(file).exists()
+    {
+        warnings
+            .push("the file of sslrootcert is not there: the certificate is not checked".into());
+    }
+    let client = match (take("sslcert"), take("sslkey")) {
+        (None, None) => None,
+        (Some(certificate), Some(key)) => Some((certificate, key)),
+        _ => return Err("sslcert and sslkey must be given together".into()),
+    };
+    let is_direct = match take("sslnegotiation").as_deref() {
+        None | Some("postgres") => false,
+        Some("direct") if mode.must_encrypt() => true,
+        Some("direct") => return Err("sslnegotiation=direct needs sslmode=require or more".into()),
+        Some(_) => return Err("sslnegotiation must be postgres or direct".into()),
+    };
+    Ok(Wish { mode, authorities, client, is_direct })
+}
+
+#[cfg(test)]
+mod tests;

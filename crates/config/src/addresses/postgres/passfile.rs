@@ -1,0 +1,96 @@
+//! Passwords that stand in a file of their own, `~/.pgpass`: a line for each server, as
+//! `HOST:PORT:DATABASE:USER:PASSWORD`, where `*` means any.
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::PathBuf;
+
+use serverv2_base::text;
+
+/// Some ten thousand lines.
+pub const BYTES_MAX: u64 = 1 << 20;
+
+/// The password of the first line that fits, if there is such a file.
+pub(super) fn password(
+    file: Option<&str>,
+    [host, port]: [&str; 2],
+    [user, database]: [Option<&str>; 2],
+    warnings: &mut Vec<String>,
+) -> Option<String> {
+    let home = || std::env::var_os("HOME").map(|home| PathBuf::from(home).join(".pgpass"));
+    let file = file.map(PathBuf::from).or_else(home)?;
+    let about = std::fs::metadata(&file).ok().filter(std::fs::Metadata::is_file)?;
+    if about.permissions().mode() & 0o077 != 0 {
+        let file = file.display();
+        warnings
+            .push(format!("others may read {file}: its passwords are not used until chmod 600"));
+        return None;
+    }
+    let text = match text::file::read(&file, BYTES_MAX) {
+        Ok(text) => text,
+        Err(why) => {
+            warnings
+                .push(format!("{}, the file of passwords, can't be read: {why}", file.display()));
+            return None;
+        }
+    };
+    // The socket of this machine is called so there.
+    let host = if host.starts_with('/') { "localhost" } else { host };
+    let user = user.map(str::to_owned).or_else(|| std::env::var("USER").ok()).unwrap_or_default();
+    let wanted = [host, port, database.unwrap_or(&user), &user];
+    text.lines().find_map(|line| password_in(line, wanted))
+}
+
+fn password_in(line: &str, wanted: [&str; 4]) -> Option<String> {
+    if line.starts_with('#') {
+        return None;
+    }
+    let mut characters = line.chars();
+    for wanted in wanted {
+        let (mut field, mut is_any) = (String::new(), true);
+        loop {
+            match characters.next()? {
+                ':' => break,
+                '\\' => {
+                    is_any = false;
+                    field.push(characters.next()?);
+                }
+                other => field.push(other),
+            }
+        }
+        if field != wanted && !(is_any && field == "*") {
+            return None;
+        }
+    }
+    let (mut password, mut is_escaped) = (String::new(), false);
+    for character in characters {
+        if character == '\\' && !is_escaped {
+            is_escaped = true;
+            continue;
+        }
+        is_escaped = false;
+        password.push(character);
+    }
+    Some(password)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_counts_for_whom_it_fits() {
+        let wanted = ["db.example", "5432", "game", "ann"];
+        for (line, password) in [
+            ("db.example:5432:game:ann:secret", Some("secret")),
+            ("*:*:*:ann:with\\:colon\\\\", Some("with:colon\\")),
+            ("*:*:*:ann:with:colon", Some("with:colon")),
+            ("\\*:*:*:ann:secret", None),
+            ("db.example:5433:game:ann:secret", None),
+            ("# *:*:*:ann:secret", None),
+            ("*:*:*", None),
+            ("", None),
+        ] {
+            assert_eq!(password_in(line, wanted).as_deref(), password, "{line}");
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! Variables of the existing server that have no meaning here. Whoever still sets one is told, and what to set
+//! instead.
+
+use std::ffi::OsString;
+
+use super::{platform, typed};
+
+/// Names, and what takes their place.
+pub(super) const REPLACED: &[(&[&str], &str)] = &[
+    (
+        &["SUPABASE_ANON_KEY", "SUPABASE_SERVICE_KEY"],
+        "the database is spoken to directly, by DATABASE_URL",
+    ),
+    (
+        &["SENDGRID_API_KEY", "AWS_SES_REGION", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"],
+        "mails go through a relay, by SMTP_HOST",
+    ),
+    (
+        &[
+            "EMAIL_SMTP_HOST",
+            "EMAIL_SMTP_PORT",
+            "EMAIL_SMTP_SECURE",
+            "EMAIL_SMTP_USER",
+            "EMAIL_SMTP_PASS",
+            "EMAIL_SMTP_PASSWORD",
+            "EMAIL_FROM_ADDRESS",
+        ],
+        "the names are SMTP_HOST, SMTP_PORT, SMTP_SECURE, SMTP_USER, SMTP_PASS and EMAIL_FROM",
+    ),
+    (
+        &[
+            "CLUSTER_HEARTBEAT_INTERVAL",
+            "CLUSTER_HEALTH_CHECK_INTERVAL",
+            "CLUSTER_FAILOVER_TIMEOUT",
+        ],
+        "a node is counted out by NODE_GONE_AFTER_MS",
+    ),
+    (&["GRPC_PORT", "GRPC_BIND_ADDRESS"], "nodes reach each other by PEERS and PEER_BIND"),
+    (&["RECONNECT_WINDOW_TTL"], "the time to come back is DISCONNECT_GRACE_PERIOD_TTL"),
+    (&["NODE_ENV"], "what is logged is said by LOG_LEVEL"),
+];
+
+/// Names of what there is nothing like here.
+pub(super) const WITHOUT_MEANING: &[&str] = &[
+    "CLUSTER_INSTANCE_REGION",
+    "BATTLE_SERVER_URL",
+    "FLY_APP_NAME",
+    "FLY_REGION",
+    "FLY_PRIVATE_IP",
+    "SERVICE_INSTANCE_HEARTBEAT_TTL",
+    "SERVICE_INSTANCE_DATA_TTL",
+    "PLAYER_SESSION_CONNECTION_TTL",
+    "ACTIVE_PLAYER_INDEX_TTL",
+    "SESSION_DATA_TTL",
+    "SESSION_INDEX_TTL",
+    "WAITING_ROOM_TTL",
+    "ACTIVE_ROOM_TTL",
+    "ENDED_ROOM_TTL",
+    "ROOM_INDEX_TTL",
+    "MATCHMAKING_QUEUE_ENTRY_TTL",
+    "MATCHMAKING_QUEUE_INDEX_TTL",
+    "AUTH_BLACKLIST_TTL",
+    "DEFAULT_LOCK_TTL",
+    "MATCHMAKING_LOCK_TTL",
+    "ROOM_ACTION_LOCK_TTL",
+    "PLAYER_ACTION_LOCK_TTL",
+    "ACTIVE_BATTLE_TTL",
+    "COMPLETED_BATTLE_TTL",
+    "SINGLE_INSTANCE_INMEMORY_REDIS",
+    "REDIS_COST_OPTIMIZATION",
+    "ENABLE_REDIS_METRICS_STORAGE",
+    "ENABLE_REDIS_ALERT_STORAGE",
+    "BATTLE_FORWARD_FAILOVER_THRESHOLD",
+    "BATTLE_FORWARD_FAILOVER_WINDOW_MS",
+    "LB_WEIGHT_CPU",
+    "LB_WEIGHT_MEMORY",
+    "LB_WEIGHT_BATTLES",
+    "LB_WEIGHT_CONNECTIONS",
+    "LB_WEIGHT_RESPONSE_TIME",
+    "LB_WEIGHT_ERROR_RATE",
+    "LB_THRESHOLD_CPU_HIGH",
+    "LB_THRESHOLD_MEMORY_HIGH",
+    "LB_THRESHOLD_BATTLES_MAX",
+    "LB_THRESHOLD_CONNECTIONS_MAX",
+    "LB_THRESHOLD_RESPONSE_TIME_MAX",
+    "LB_THRESHOLD_ERROR_RATE_MAX",
+    "LB_PREFER_SAME_REGION",
+    "LB_ENABLE_THRESHOLD_FILTERING",
+];
+
+/// One sentence for all names with the same one.
+pub(super) fn remarks(env: &dyn Fn(&str) -> Option<OsString>) -> Vec<String> {
+    let is_set = |name: &&&str| {
+        let value = env(name);
+        let text = value.as_ref().map(|value| value.to_string_lossy()).unwrap_or_default();
+        !typed::bare(&text).is_empty() && platform::port_of_link(&text).is_none()
+    };
+    let without = (WITHOUT_MEANING, "there is nothing here that it could set");
+    let all = REPLACED.iter().copied().chain([without]);
+    all.filter_map(|(names, why)| {
+        let names: Vec<&str> = names.iter().filter(is_set).copied().collect();
+        (!names.is_empty())
+            .then(|| format!("{} of the existing server: ignored, {why}", names.join(", ")))
+    })
+    .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::SETTINGS;
+
+    #[test]
+    fn each_variable_without_meaning_is_named_and_none_of_them_is_a_setting() {
+        let names = REPLACED.iter().flat_map(|(names, _)| *names).chain(WITHOUT_MEANING);
+        for name in names {
+            assert!(SETTINGS.iter().all(|setting| setting.name != *name), "{name} has a meaning");
+            let env = |value: &'static str| {
+                move |asked: &str| (asked == *name).then(|| OsString::from(value))
+            };
+            let said = remarks(&env("x7Q"));
+            assert!(said.len() == 1 && said[0].starts_with(name), "{said:?}");
+            assert!(!said[0].contains("x7Q"), "it may be a secret");
+            assert_eq!(remarks(&env(" \r")), Vec::<String>::new());
+        }
+    }
+}

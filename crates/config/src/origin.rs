@@ -1,0 +1,53 @@
+//! Origins of web pages, as `CORS_ORIGIN` lists them.
+
+use url::Url;
+
+/// An origin as browsers write it, however it is written here: they compare scheme, host and port (RFC 6454), so letter
+/// case, the scheme's own port and a slash at the end don't count, and a name in another script is written in its
+/// ASCII form. A wildcard is no origin: credentials are allowed, and browsers refuse both together.
+pub fn origin(text: &str) -> Option<String> {
+    let url = Url::parse(text).ok()?;
+    let bare = matches!(url.path(), "" | "/") && url.query().is_none() && url.fragment().is_none();
+    let nobody = url.username().is_empty() && url.password().is_none();
+    let host = url.host_str().filter(|host| !host.is_empty() && !host.contains('*'))?;
+    // Such a port is left out here: 443 of `https`.
+    let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+    let origin = format!("{}://{}{port}", url.scheme(), host.to_ascii_lowercase());
+    (bare && nobody).then_some(origin)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn origins_are_written_as_browsers_write_them() {
+        for (text, written) in [
+            ("https://game.example", "https://game.example"),
+            ("HTTPS://Game.Example:443/", "https://game.example"),
+            ("http://game.example:80", "http://game.example"),
+            ("http://game.example:443", "http://game.example:443"),
+            ("https://игра.example", "https://xn--80afo7a.example"),
+            ("http://[0:0::1]:5173", "http://[::1]:5173"),
+            ("capacitor://LocalHost", "capacitor://localhost"),
+            ("chrome-extension://abc", "chrome-extension://abc"),
+        ] {
+            assert_eq!(origin(text).as_deref(), Some(written), "{text}");
+        }
+        for text in [
+            "*",
+            "null",
+            "game.example",
+            "https://",
+            "https://*.example",
+            "https://a/path",
+            "https://a?x",
+            "https://a/#x",
+            "https://me@a",
+            "https://a b",
+            "mailto:a@b.co",
+        ] {
+            assert_eq!(origin(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,198 @@
+//! Values as environment files, shells and platforms hand them over.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt as _;
+
+use super::{refusal, with};
+use crate::{Mode, Secret, Sources, load};
+
+#[test]
+fn an_empty_value_counts_as_not_set_whatever_invisible_stands_in_it() {
+    for empty in ["", " ", "\r", "\t\r\n", "\"\"", "''", "\u{feff}"] {
+        let names = [
+            "PORT",
+            "REDIS_URL",
+            "REDIS_HOST",
+            "DATABASE_URL",
+            "PEERS",
+            "SUPABASE_URL",
+            "SMTP_SECURE",
+        ];
+        let env = names.map(|name| (name, empty));
+        let file =
+            names.map(|name| format!("{} = {empty:?}\n", name.to_ascii_lowercase())).concat();
+        let file = file.replace("\\u{feff}", "\\uFEFF");
+        for settings in [
+            with(Mode::Dev, &[], &env, None),
+            with(Mode::Dev, &env, &[], None),
+            with(Mode::Dev, &[], &[], Some(&file)),
+        ] {
+            let settings = settings.unwrap_or_else(|refused| panic!("{empty:?}: {refused}"));
+            assert_eq!((settings.port, settings.redis.address.is_none()), (8102, true));
+        }
+    }
+    // The next source counts then.
+    assert_eq!(
+        with(Mode::Dev, &[("PORT", "")], &[("PORT", "\r")], Some("port = 3")).unwrap().port,
+        3
+    );
+}
+
+#[test]
+fn nothing_can_be_said_of_what_may_be_empty() {
+    let empty = with(Mode::Dev, &[("CORS_ORIGIN", "")], &[("REDIS_KEY_PREFIX", "")], None).unwrap();
+    assert_eq!((empty.cors_origins.len(), &*empty.redis.key_prefix), (0, "arcadia:"));
+    let empty = with(Mode::Dev, &[], &[], Some("cors_origin = []\nredis_key_prefix = ''")).unwrap();
+    assert_eq!((empty.cors_origins.len(), &*empty.redis.key_prefix), (0, ""));
+}
+
+#[test]
+fn blanks_and_quotes_around_a_value_are_left_out() {
+    let env = [
+        ("PORT", "\"8200\"\r"),
+        ("REDIS_URL", "'redis://cache:6379'"),
+        ("SMTP_SECURE", "\"True\""),
+        ("DATA_DIR", "\"/data\""),
+        ("EMAIL_FROM_NAME", "\"Ann's game\""),
+    ];
+    let settings = with(Mode::Dev, &[], &env, None).unwrap();
+    assert_eq!((settings.port, settings.mail.smtp_secure), (8200, Some(true)));
+    assert_eq!(settings.redis.address.unwrap().to_string(), "cache:6379");
+    assert_eq!(
+        (settings.data_dir.to_str(), &*settings.mail.from_name),
+        (Some("/data"), "Ann's game")
+    );
+}
+
+#[test]
+fn a_refusal_of_what_is_hidden_names_its_quotes_and_blanks() {
+    for (value, said) in [
+        ("\"short\"", "(from the environment, in quotes)"),
+        ("'short", "with a quotation mark at one end"),
+        ("short\r", "with a carriage return at its end"),
+    ] {
+        let text = refusal(Mode::Dev, &[], &[("CLUSTER_SECRET", value)], None);
+        assert!(text.contains("CLUSTER_SECRET is (hidden)") && text.contains(said), "{text}");
+        assert!(!text.contains("short"), "{text}");
+    }
+    let text = refusal(Mode::Dev, &[], &[("REDIS_URL", "\"cache\"")], None);
+    assert!(text.contains("in quotes") && !text.contains("cache"), "{text}");
+}
+
+#[test]
+fn a_secret_keeps_its_quotes_and_its_line_end_is_told() {
+    let jwt = |value| with(Mode::Dev, &[], &[("JWT_SECRET", value)], None).unwrap();
+    let quoted = jwt("\"tell nobody\"");
+    assert_eq!(quoted.jwt_secret.unwrap().reveal(), "\"tell nobody\"");
+    assert!(quoted.remarks[0].starts_with("JWT_SECRET is given in quotes"), "{:?}", quoted.remarks);
+
+    let cut = jwt("tell nobody\r");
+    assert_eq!(cut.jwt_secret.as_ref().unwrap().reveal(), "tell nobody");
+    let others: Vec<&str> = cut.auth.other_secrets().map(Secret::reveal).collect();
+    assert_eq!(others, ["tell nobody\r"], "others may have signed with it");
+    assert!(cut.remarks[0].contains("carriage return") && !cut.remarks[0].contains("nobody"));
+    assert_eq!(jwt("tell nobody").remarks, Vec::<String>::new());
+}
+
+#[test]
+fn the_byte_order_mark_of_the_file_that_a_secret_was_in_is_no_part_of_it() {
+    let marked = "\u{feff}tell nobody at all\r\n";
+    let env = ["JWT_SECRET", "CLUSTER_SECRET"].map(|name| (name, marked));
+    let settings = with(Mode::Dev, &[], &env, None).unwrap();
+    assert_eq!(settings.jwt_secret.as_ref().map(Secret::reveal), Some("tell nobody at all"));
+    // Earlier versions keep it, and nodes of both must find each other.
+    let of_cluster = settings.cluster_secret.as_ref().map(Secret::reveal);
+    assert_eq!(of_cluster, Some("\u{feff}tell nobody at all"));
+    let others: Vec<&str> = settings.auth.other_secrets().map(Secret::reveal).collect();
+    assert_eq!(others, [marked], "others may have signed with it");
+    let remarked = settings.remarks.iter().filter(|it| it.contains("with a byte order mark"));
+    assert_eq!(remarked.count(), 2, "{:?}", settings.remarks);
+}
+
+#[test]
+fn what_looks_right_in_a_file_that_is_no_toml_is_named() {
+    for (file, hint) in [
+        ("port = 1\nnode_id =\u{a0}2", "is U+00A0 in that line meant? It only looks like a blank"),
+        (
+            "port = 1\ncluster_name = “game”",
+            "is U+201C in that line meant? It only looks like `\"`",
+        ),
+    ] {
+        let text = refusal(Mode::Dev, &[], &[], Some(file));
+        assert!(text.contains("it is no TOML: line 2: ") && text.ends_with(hint), "{text}");
+    }
+}
+
+#[test]
+fn a_value_in_another_encoding_is_refused_for_that() {
+    for (name, said) in [("JWT_SECRET", "(hidden)"), ("EMAIL_FROM_NAME", "\"Zo\u{fffd}\"")] {
+        let env = |asked: &str| (asked == name).then(|| OsString::from_vec(b"Zo\xeb".to_vec()));
+        let sources = Sources { flags: BTreeMap::new(), env: &env, file: None };
+        let text = load(Mode::Dev, &sources).unwrap_err().to_string();
+        let said =
+            format!("{name} is {said} (from the environment, in another encoding than UTF-8)");
+        assert!(text.contains(&said), "{text}");
+    }
+}
+
+#[test]
+fn lists_are_read_whatever_stands_between_their_parts() {
+    let env = [
+        ("ADMIN_EMAILS", "Ann@Game.example; bob@game.example"),
+        ("CORS_ORIGIN", "https://a.example https://b.example"),
+        ("TRUST_PROXY", "10.0.0.1;\n10.1.0.0/16"),
+        ("ANNOUNCE_EVENTS", "news;shop"),
+        ("PEERS", "1 = a:1; 2 = b:2"),
+        ("JWT_SECRET", "tell nobody"),
+        ("PEER_BIND", "127.0.0.1:1"),
+    ];
+    let settings = with(Mode::Dev, &[], &env, None).unwrap();
+    assert_eq!(settings.auth.admin_emails, ["ann@game.example", "bob@game.example"]);
+    assert_eq!(settings.cors_origins, ["https://a.example", "https://b.example"]);
+    assert_eq!(settings.auth.trusted_proxies.len(), 2);
+    assert_eq!(settings.announce.events, ["news", "shop"]);
+    assert_eq!(settings.peers[&2], "b:2");
+}
+
+#[test]
+fn the_part_of_a_list_that_is_wrong_is_named() {
+    for (name, value, part) in [
+        ("ADMIN_EMAILS", "ann@game.example, bob", "not \"bob\""),
+        ("CORS_ORIGIN", "https://a.example,b.example", "not \"b.example\""),
+        ("TRUST_PROXY", "10.0.0.1,10.0.0.0/33", "not \"10.0.0.0/33\""),
+        ("ANNOUNCE_EVENTS", "news,connect", "not \"connect\""),
+        ("PEERS", "1=a:1,2=b", "not \"2=b\""),
+        ("PEERS", "1=a:1,1=b:2", "not \"1=b:2\""),
+    ] {
+        let text = refusal(Mode::Dev, &[], &[(name, value)], None);
+        assert!(text.contains(name) && text.contains(part), "{text}");
+    }
+}
+
+#[test]
+fn links_to_services_of_the_platform_ask_for_nothing() {
+    let links = [
+        ("REDIS_PORT", "tcp://10.0.0.1:6380"),
+        ("REDIS_SERVICE_HOST", "10.0.0.1"),
+        ("SMTP_PORT", "tcp://10.0.0.2:25"),
+        ("GRPC_PORT", "tcp://10.0.0.3:1"),
+    ];
+    let settings = with(Mode::Dev, &[], &links, None).unwrap();
+    assert_eq!((settings.redis.address.is_none(), settings.mail.smtp_port), (true, 587));
+    assert_eq!(settings.remarks.len(), 2, "{:?}", settings.remarks);
+    let named = [&links[..], &[("REDIS_HOST", "redis"), ("SMTP_HOST", "smtp")]].concat();
+    let settings = with(Mode::Dev, &[], &named, None).unwrap();
+    assert_eq!(settings.redis.address.unwrap().to_string(), "redis:6380");
+    assert_eq!((settings.mail.smtp_port, settings.remarks.len()), (25, 0));
+}
+
+#[test]
+fn the_folder_of_packs_has_the_existing_servers_name_too() {
+    let packs = |env: &[(&str, &str)]| with(Mode::Dev, &[], env, None).unwrap();
+    let (old, new) = (("ARCADIA_PACKS_DIR", "/old"), ("PACKS_DIR", "/new"));
+    assert_eq!(packs(&[old]).packs_dir.unwrap().to_str(), Some("/old"));
+    let both = packs(&[old, new]);
+    assert_eq!(both.packs_dir.unwrap().to_str(), Some("/new"));
+    assert!(both.remarks[0].starts_with("ARCADIA_PACKS_DIR is ignored"), "{:?}", both.remarks);
+}

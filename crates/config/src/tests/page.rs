@@ -1,0 +1,70 @@
+//! docs/settings.md: what the table of settings says, for people.
+
+use serverv2_testkit::docs::{cell, check, code};
+
+use crate::SETTINGS;
+use crate::existing::{REPLACED, WITHOUT_MEANING};
+use crate::setting::{Preset, Setting};
+
+#[test]
+fn each_setting_is_on_its_page() {
+    check("settings.md", &[("settings", settings()), ("ignored variables", ignored())]);
+}
+
+/// A table for each section.
+fn settings() -> String {
+    let mut sections: Vec<&str> = SETTINGS.iter().map(|setting| setting.section).collect();
+    sections.dedup();
+    let table = |section: &str| {
+        let rows = SETTINGS.iter().filter(|setting| setting.section == section).map(row);
+        let head = "| Setting | Default | What it is for, and what it may be |\n|---|---|---|\n";
+        format!("## {section}\n\n{head}{}\n", rows.collect::<String>())
+    };
+    sections.into_iter().map(table).collect()
+}
+
+fn row(setting: &Setting) -> String {
+    let (name, flag, key) = (setting.name, setting.flag, setting.file_key());
+    let short = setting.short.map_or_else(String::new, |short| format!(", `-{short}`"));
+    let default = match setting.default {
+        Preset::Unset(meaning) => linked(meaning),
+        Preset::Always(value) => code(value),
+        Preset::ByMode { dev, run } => format!("`dev`: {}<br>`run`: {}", code(dev), code(run)),
+    };
+    let secret = if setting.secret { "**Secret.** " } else { "" };
+    let (help, allowed) = (linked(setting.help), linked(&setting.allowed()));
+    format!(
+        "| <a id=\"{key}\"></a>`{name}`<br>`--{flag}`{short}<br>`{key}` | {default} | {secret}{help}<br>*Allowed:* \
+         {allowed} |\n"
+    )
+}
+
+/// A text in which other settings lead to their rows, and addresses are no links.
+fn linked(text: &str) -> String {
+    let word = |word: &str| {
+        let core = word.trim_end_matches([',', ';', '.', ':', ')']);
+        let rest = &word[core.len()..];
+        match SETTINGS.iter().find(|setting| setting.name == core) {
+            Some(setting) => format!("[`{core}`](#{}){rest}", setting.file_key()),
+            None if core.contains("://") => format!("{}{rest}", code(core)),
+            None => cell(word),
+        }
+    };
+    // Code may have blanks in it.
+    let parts = text.split('`').enumerate().map(|(at, part)| match at % 2 {
+        0 => part.split(' ').map(word).collect::<Vec<_>>().join(" "),
+        _ => code(part),
+    });
+    parts.collect()
+}
+
+fn ignored() -> String {
+    let names = |names: &[&str]| names.iter().map(|name| code(name)).collect::<Vec<_>>().join(", ");
+    let rows = REPLACED.iter().map(|(old, why)| format!("| {} | {} |\n", names(old), linked(why)));
+    let head = "| Variable | What to do instead |\n|---|---|\n";
+    format!(
+        "{head}{}| {} | nothing: they have no counterpart |\n",
+        rows.collect::<String>(),
+        names(WITHOUT_MEANING)
+    )
+}

@@ -1,0 +1,142 @@
+//! What `--help` allows is accepted: each setting at both ends of its range and in each unit, by flag, from the
+//! environment and from the file.
+
+use crate::setting::Kind;
+use crate::{Mode, SETTINGS, Setting};
+
+use super::with;
+
+/// What a setting needs beside it: `--help` says so.
+const NEEDED: &[(&str, &[(&str, &str)])] = &[
+    ("PEER_TLS", &[("PEER_CERTS", "/etc/serverv2/certs")]),
+    ("REDIS_PORT", &[("REDIS_HOST", "cache")]),
+    ("REDIS_SENTINEL_MASTER", &[("REDIS_HOST", "watcher")]),
+    ("SMTP_USER", &[("SMTP_PASS", "secret")]),
+    ("SMTP_PASS", &[("SMTP_USER", "ann")]),
+    ("EMAIL_PROVIDER", &[("SMTP_HOST", "mail")]),
+    ("NODE_INTEROP", &[("REDIS_HOST", "cache")]),
+    ("SUPABASE_URL", &[("DATABASE_URL", "postgres://ann@db/game")]),
+    ("PEERS", &[("NODE_ID", "1")]),
+];
+
+const LIFETIMES: &[&str] = &["1s", "1000", "1m", "1h", "1d", "1w", "1y", "100y", "5200w", "1 h"];
+const LABELS: &[&str] = &["a", "az.AZ_09-"];
+const FOLDERS: &[&str] = &["x", "/a folder/with a blank"];
+const ADDRESSES: &[&str] = &["0.0.0.0:1", "[::1]:65535"];
+const SECRETS: &[&str] = &["0123456789abcdef", "\"a secret in quotes\""];
+const DATABASES: &[&str] = &[
+    "postgres://ann:secret@db:5432/game",
+    "postgres://ann@db/game?sslmode=disable",
+    "postgres://ann@db/game?sslmode=prefer",
+    "postgres://ann@db/game?sslmode=require",
+    "postgres://ann@db/game?sslmode=verify-ca",
+    "postgres://ann@db/game?sslmode=verify-full",
+];
+
+/// The ends of what no number says, and each word that is one.
+fn ends(setting: &Setting) -> Vec<String> {
+    let many = |what: &dyn Fn(usize) -> String, count| {
+        vec![what(1), (1..=count).map(what).collect::<Vec<_>>().join(",")]
+    };
+    let texts: &[&str] = match (setting.name, setting.allowed()) {
+        (_, allowed) if allowed.starts_with("a number with s, m, h") => LIFETIMES,
+        (_, allowed) if allowed.starts_with("1 to 64 characters out of") => LABELS,
+        (_, allowed) if allowed == "the path of a folder" => FOLDERS,
+        (_, allowed) if allowed.starts_with("an IP address and a port") => ADDRESSES,
+        ("CORS_ORIGIN", _) => return many(&|at| format!("https://{at}.example:{at}"), 100),
+        ("PEERS", _) => return many(&|at| format!("{at}=host-{at}:65535"), 7),
+        ("ADMIN_EMAILS", _) => return many(&|at| format!("a{at}@game.example"), 100),
+        ("TRUST_PROXY", _) => &["10.0.0.1", "0.0.0.0/0,10.0.0.0/32,::/0,fd00::/128"],
+        ("ANNOUNCE_EVENTS" | "NODE_INTEROP_EVENTS", _) => {
+            return many(&|at| format!("news-{at}"), 64);
+        }
+        ("CLUSTER_INSTANCE_HOST" | "SMTP_HOST", _) => return vec!["h".into(), "h".repeat(255)],
+        ("EMAIL_FROM_NAME", _) => return vec!["x".into(), "阿".repeat(64)],
+        ("REDIS_KEY_PREFIX" | "NODE_INTEROP_KEY", _) => return vec!["x".into(), "x".repeat(64)],
+        ("EVENT_LIMITS", _) => &["ready=1", "GETSTATE=10000,createPrivateRoom:2"],
+        ("BIND_HOST", _) => &["127.0.0.1", "::1"],
+        ("GUEST_AUTH", _) => &["open", "token"],
+        ("REDIS_SENTINEL_MASTER", _) => &["mymaster"],
+        ("SMTP_CA_FILE", _) => FOLDERS,
+        ("SMTP_HELO_NAME", _) => &["mail", "mail.example.com", "[10.0.0.1]"],
+        ("EMAIL_PROVIDER", _) => &["console", "smtp"],
+        ("EMAIL_FROM", _) => &["a@b.example"],
+        ("LOG_FORMAT", _) => &["pretty", "json"],
+        ("PEER_TLS", _) => &["off", "prefer", "require"],
+        ("LOG_LEVEL", _) => {
+            &["off", "error", "warn", "info", "debug", "trace", "info,serverv2_raft=debug"]
+        }
+        ("DATABASE_URL" | "SUPABASE_DB_URL", _) => DATABASES,
+        ("OTEL_EXPORTER_OTLP_ENDPOINT" | "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", _) => {
+            &["http://collector:4318", "https://collector.example/v1/traces"]
+        }
+        ("OTEL_EXPORTER_OTLP_PROTOCOL", _) => &["http/json", "http/protobuf", "grpc"],
+        ("OTEL_EXPORTER_OTLP_HEADERS", _) => &["api-key=a%20secret", "a=1,b=2"],
+        ("OTEL_SERVICE_NAME", _) => &["battles"],
+        ("OTEL_RESOURCE_ATTRIBUTES", _) => return many(&|at| format!("key{at}=a%20value"), 20),
+        ("OTEL_TRACES_SAMPLER", _) => &["always_on", "always_off", "parentbased_traceidratio"],
+        ("OTEL_TRACES_SAMPLER_ARG", _) => &["0", "0.25", "1"],
+        ("REDIS_URL", _) => &[
+            "redis://cache",
+            "redis://ann:secret@cache:6379/1",
+            "rediss://cache:6380",
+            "redis://a:1,b:2",
+        ],
+        ("REDIS_HOST", _) => &["cache", "10.0.0.1"],
+        ("REDIS_USER" | "REDIS_SENTINEL_USER" | "SMTP_USER", _) => &["ann"],
+        ("SUPABASE_URL" | "REDIS_MAX_RETRIES", _) => &["anything"],
+        ("REDIS_ENABLE_READY_CHECK" | "REDIS_LAZY_CONNECT", _) => &["false", "anything"],
+        (name, allowed) => panic!("name the ends of {name} here: allowed is {allowed}"),
+    };
+    texts.iter().map(|text| (*text).to_owned()).collect()
+}
+
+fn allowed(setting: &Setting) -> Vec<String> {
+    match setting.kind {
+        Kind::Number { min, max, .. } => vec![min.to_string(), max.to_string()],
+        Kind::Switch { .. } => vec!["true".into(), "false".into()],
+        Kind::Secret { .. } => SECRETS.iter().map(|text| (*text).to_owned()).collect(),
+        Kind::Text { .. } | Kind::List { .. } => ends(setting),
+    }
+}
+
+#[test]
+fn each_setting_is_accepted_at_both_ends_of_its_range_in_each_unit_and_from_each_source() {
+    let secrets = [("JWT_SECRET", "tell nobody"), ("CLUSTER_SECRET", "a shared secret of nodes")];
+    for setting in SETTINGS {
+        let needed =
+            NEEDED.iter().find(|(name, _)| *name == setting.name).map_or(&[][..], |it| it.1);
+        for value in allowed(setting) {
+            let env: Vec<(&str, &str)> = secrets
+                .iter()
+                .chain(needed)
+                .filter(|(name, _)| *name != setting.name)
+                .copied()
+                .collect();
+            let own = (setting.name, value.as_str());
+            let quoted = toml::Value::String(value.clone());
+            let file = format!("{} = {quoted}", setting.name.to_ascii_lowercase());
+            let results = [
+                with(Mode::Run, &[own], &env, None),
+                with(Mode::Run, &[], &[&env[..], &[own]].concat(), None),
+                with(Mode::Run, &[], &env, Some(&file)),
+            ];
+            for result in results {
+                assert!(result.is_ok(), "{own:?}: {}", result.unwrap_err());
+            }
+        }
+    }
+}
+
+#[test]
+fn what_is_just_beyond_a_range_is_refused() {
+    for setting in SETTINGS {
+        let Kind::Number { min, max, .. } = setting.kind else { continue };
+        for value in [min.checked_sub(1), max.checked_add(1)].into_iter().flatten() {
+            let value = value.to_string();
+            let given = [(setting.name, &*value)];
+            let refused = with(Mode::Run, &given, &[], None).expect_err("beyond its range");
+            assert!(refused.to_string().contains(setting.name), "{refused}");
+        }
+    }
+}

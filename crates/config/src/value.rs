@@ -1,0 +1,81 @@
+//! Types of setting values that need more than a number or a text.
+
+use std::collections::BTreeMap;
+
+use serverv2_base::events::Event;
+use tracing_subscriber::EnvFilter;
+
+use super::origin;
+use super::setting::NotAllowed;
+
+/// How log lines look.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LogFormat {
+    /// For people.
+    Pretty,
+    /// One JSON object a line, for collectors.
+    Json,
+}
+
+/// Whether this text is a log filter: levels, or `target=level`, between commas. Stricter than the
+/// library, which takes a misspelt level for the name of a target.
+pub(super) fn is_filter(text: &str) -> bool {
+    const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
+    let part_fine = |part: &str| {
+        let (target, level) = part.split_once('=').unwrap_or(("any", part));
+        !target.is_empty() && LEVELS.contains(&level)
+    };
+    text.split(',').all(part_fine) && EnvFilter::builder().parse(text).is_ok()
+}
+
+/// Origins as browsers write them.
+pub(super) fn origins(parts: &[&str]) -> Result<Vec<String>, NotAllowed> {
+    parts.iter().map(|part| origin(part).ok_or_else(|| NotAllowed::part(part))).collect()
+}
+
+/// A word that stands in names of nodes and clusters, in file names and on dashboards.
+pub(super) fn is_label(text: &str) -> bool {
+    (1..=LABEL_LEN_MAX).contains(&text.len())
+        && text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
+}
+
+const LABEL_LEN_MAX: usize = 64;
+
+/// Nodes in one list.
+const PEERS_MAX: usize = 7;
+
+/// Nodes and their addresses, `1=host:port`, each node once.
+pub(super) fn peers(parts: &[&str]) -> Result<BTreeMap<u64, String>, NotAllowed> {
+    let mut peers = BTreeMap::new();
+    for part in parts {
+        let (id, address) = peer(part).ok_or_else(|| NotAllowed::part(part))?;
+        if peers.len() == PEERS_MAX || peers.insert(id, address.to_owned()).is_some() {
+            return Err(NotAllowed::part(part));
+        }
+    }
+    if peers.is_empty() { Err(NotAllowed::default()) } else { Ok(peers) }
+}
+
+fn peer(text: &str) -> Option<(u64, &str)> {
+    let (id, address) = text.split_once('=')?;
+    let (host, port) = address.rsplit_once(':')?;
+    let id = id.parse().ok().filter(|id| *id > 0)?;
+    let port: u16 = port.parse().ok()?;
+    (!host.is_empty() && port > 0).then_some((id, address))
+}
+
+/// Events of clients, in any case, each with how many of it may come in a second.
+pub(super) fn event_limits(parts: &[&str]) -> Result<Vec<(Event, u32)>, NotAllowed> {
+    let read = |part: &str| {
+        let (name, rate) = part.split_once(['=', ':'])?;
+        let is_named = |event: &Event| event.name().eq_ignore_ascii_case(name.trim());
+        let rate = rate.trim().parse().ok().filter(|rate| (1..=10_000).contains(rate))?;
+        Some((Event::ALL.into_iter().find(is_named)?, rate))
+    };
+    let mut limits: Vec<(Event, u32)> = Vec::new();
+    for part in parts {
+        let limit = read(part).filter(|(event, _)| limits.iter().all(|(named, _)| named != event));
+        limits.push(limit.ok_or_else(|| NotAllowed::part(part))?);
+    }
+    Ok(limits)
+}

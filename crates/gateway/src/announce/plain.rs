@@ -1,0 +1,151 @@
+//! What a client is told of a value that a Node process sent: what Socket.IO's own adapter would make of it. That reads
+//! the value with notepack and writes it as JSON, with bytes beside it.
+//!
+//! | sent | told |
+//! |---|---|
+//! | a date | its text, as `Date` gives it to JSON |
+//! | `undefined` | nothing in an object, `null` elsewhere |
+//! | a number that is none, or has no end | `null` |
+//! | a key that is a number, a truth value or `null` | the same as text |
+//! | an extension that notepack doesn't know, as other encoders write sets | its type and its bytes |
+
+use rmpv::Value;
+use serverv2_base::text::time::zulu;
+use serverv2_machine::WallTime;
+
+/// `MessagePack`'s own type for moments.
+const TIMESTAMP: i8 = -1;
+/// Older versions of notepack: `undefined`, dates and buffers, by their length.
+const OLDER: i8 = 0;
+/// The calendar repeats itself after so many days, which are 400 years.
+const ERA_MS: i64 = 146_097 * 86_400_000;
+/// A date of JavaScript is at most so far from 1970.
+const DATE_MS_MAX: i64 = 8_640_000_000_000_000;
+/// So many eras before 1970 there are none any more.
+const ERAS: i64 = 700;
+
+/// See the module's text. `None`: it is `undefined`.
+pub(super) fn plain(value: &Value) -> Option<Value> {
+    Some(match value {
+        Value::F32(number) if !number.is_finite() => Value::Nil,
+        Value::F64(number) if !number.is_finite() => Value::Nil,
+        // Half a character, which JavaScript's texts may have.
+        Value::String(text) => String::from_utf8_lossy(text.as_bytes()).as_ref().into(),
+        Value::Array(values) => Value::Array(values.iter().map(plain_or_null).collect()),
+        Value::Map(fields) => {
+            let field = |(name, value): &(Value, Value)| Some((key(name)?, plain(value)?));
+            Value::Map(fields.iter().filter_map(field).collect())
+        }
+        Value::Ext(OLDER, bytes) if bytes.len() == 1 => return None,
+        Value::Ext(kind, bytes) => match moment(*kind, bytes) {
+            Some(ms) => date(ms).map_or(Value::Nil, Value::from),
+            None if *kind == OLDER => Value::Binary(bytes.clone()),
+            None => Value::Array(vec![(*kind).into(), Value::Binary(bytes.clone())]),
+        },
+        other => other.clone(),
+    })
+}
+
+/// The same where there must be something.
+pub(super) fn plain_or_null(value: &Value) -> Value {
+    plain(value).unwrap_or(Value::Nil)
+}
+
+/// The name of a property. What is no text, no number and no word has none that anybody could want.
+fn key(value: &Value) -> Option<Value> {
+    Some(match value {
+        Value::String(_) => plain(value)?,
+        Value::Nil => "null".into(),
+        Value::Boolean(is) => is.to_string().into(),
+        Value::Integer(number) => number.to_string().into(),
+        Value::F32(_) | Value::F64(_) => value.as_f64()?.to_string().into(),
+        _ => return None,
+    })
+}
+
+/// Milliseconds since 1970, if these bytes are a moment.
+fn moment(kind: i8, bytes: &[u8]) -> Option<i64> {
+    let ms = |seconds: i64, nanos: u32| {
+        seconds.checked_mul(1_000)?.checked_add(i64::from(nanos / 1_000_000))
+    };
+    // One that is out of reach is still a date, which has no text.
+    let far = Some(i64::MAX);
+    match (kind, bytes.len()) {
+        (TIMESTAMP, 4) => ms(i64::from(u32::from_be_bytes(bytes.try_into().ok()?)), 0),
+        (TIMESTAMP, 8) => {
+            let both = u64::from_be_bytes(bytes.try_into().ok()?);
+            ms(i64::try_from(both & 0x3_ffff_ffff).ok()?, u32::try_from(both >> 34).ok()?)
+        }
+        (TIMESTAMP, 12) => {
+            let (nanos, seconds) = bytes.split_first_chunk::<4>()?;
+            let seconds = i64::from_be_bytes(seconds.try_into().ok()?);
+            ms(seconds, u32::from_be_bytes(*nanos)).or(far)
+        }
+        (OLDER, 8) => Some(i64::from_be_bytes(bytes.try_into().ok()?)),
+        _ => None,
+    }
+}
+
+/// As `Date.prototype.toISOString` writes it.
+fn date(ms: i64) -> Option<String> {
+    if !(-DATE_MS_MAX..=DATE_MS_MAX).contains(&ms) {
+        return None;
+    }
+    let later = zulu(WallTime(u64::try_from(ms + ERAS * ERA_MS).ok()?));
+    let (year, rest) = later.split_once('-')?;
+    let year = year.parse::<i64>().ok()? - ERAS * 400;
+    Some(match year {
+        0..=9_999 => format!("{year:04}-{rest}"),
+        _ => format!("{year:+07}-{rest}"),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn told(value: &Value) -> String {
+        serde_json::to_string(&plain_or_null(value)).unwrap()
+    }
+
+    /// A moment as notepack 3 and msgpackr write one that is not a whole second of this age.
+    fn timestamp(seconds: i64, nanos: u32) -> Value {
+        let bytes = [&nanos.to_be_bytes()[..], &seconds.to_be_bytes()].concat();
+        Value::Ext(TIMESTAMP, bytes)
+    }
+
+    #[test]
+    fn dates_read_as_javascript_writes_them() {
+        let short = Value::Ext(TIMESTAMP, 1_750_406_400_u32.to_be_bytes().to_vec());
+        assert_eq!(told(&short), r#""2025-06-20T08:00:00.000Z""#);
+        let with_ms = (123_000_000_u64 << 34) | 1_750_406_400;
+        let with_ms = Value::Ext(TIMESTAMP, with_ms.to_be_bytes().to_vec());
+        assert_eq!(told(&with_ms), r#""2025-06-20T08:00:00.123Z""#);
+        let older = Value::Ext(OLDER, 1_750_406_400_123_i64.to_be_bytes().to_vec());
+        assert_eq!(told(&older), r#""2025-06-20T08:00:00.123Z""#);
+        for (seconds, nanos, text) in [
+            (-1, 999_000_000, r#""1969-12-31T23:59:59.999Z""#),
+            (-62_198_755_200, 0, r#""-000001-01-01T00:00:00.000Z""#),
+            (8_640_000_000_000, 0, r#""+275760-09-13T00:00:00.000Z""#),
+            (-8_640_000_000_000, 0, r#""-271821-04-20T00:00:00.000Z""#),
+            (8_640_000_000_001, 0, "null"),
+            (i64::MIN, u32::MAX, "null"),
+        ] {
+            assert_eq!(told(&timestamp(seconds, nanos)), text);
+        }
+    }
+
+    #[test]
+    fn what_json_has_no_word_for_is_left_out_or_null() {
+        let undefined = || Value::Ext(OLDER, vec![0]);
+        assert_eq!(
+            told(&Value::Array(vec![undefined(), f64::NAN.into(), 1.into()])),
+            "[null,null,1]"
+        );
+        let map = |fields: Vec<(Value, Value)>| told(&Value::Map(fields));
+        assert_eq!(map(vec![("a".into(), undefined()), ("b".into(), 2.into())]), r#"{"b":2}"#);
+        assert_eq!(map(vec![(7.into(), 1.into()), (true.into(), 2.into())]), r#"{"7":1,"true":2}"#);
+        assert_eq!(told(&Value::Ext(115, vec![1])), "[115,[1]]");
+        assert_eq!(told(&Value::Ext(OLDER, vec![1, 2])), "[1,2]", "bytes");
+    }
+}

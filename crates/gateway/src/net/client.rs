@@ -1,0 +1,222 @@
+//! Which client it is: its address, also where proxies stand in between.
+//!
+//! Each proxy appends whom it talks to, so a list is read from its end, as far as trusted proxies wrote it. What
+//! stands before that is the client's own invention. Nearly all proxies and balancers write
+//! `X-Forwarded-For`, some only `Forwarded` (RFC 7239) or `X-Real-IP`, and pass on what the client says in the other
+//! two. Which of them a proxy writes isn't known. So all that are there have to agree: a client that invents one gets
+//! its proxy's address, and with it a rate limit that it shares with others of its kind.
+
+use std::net::{IpAddr, Ipv6Addr};
+
+use axum::http::HeaderMap;
+use axum::http::request::Parts;
+use serverv2_config::Network;
+
+use super::Connection;
+
+const FORWARDED_FOR: &str = "x-forwarded-for";
+const FORWARDED: &str = "forwarded";
+const REAL_IP: &str = "x-real-ip";
+
+/// The client's address; `None` if the request came over no connection (in tests).
+pub fn address(parts: &Parts, trusted: &[Network]) -> Option<IpAddr> {
+    let peer = Connection::of(parts)?.address();
+    Some(behind(peer, &parts.headers, trusted))
+}
+
+fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> IpAddr {
+    let is_trusted = |address: IpAddr| trusted.iter().any(|network| network.contains(address));
+    if !is_trusted(peer) {
+        return peer;
+    }
+    let Some(standard) = forwarded(&all(headers, FORWARDED)) else { return peer };
+    let usual = all(headers, FORWARDED_FOR);
+    let real = all(headers, REAL_IP);
+    let lists =
+        [usual.split(',').collect(), standard.iter().map(String::as_str).collect(), vec![&*real]];
+    // The last proxy that is trusted, or whom it talked to.
+    let said = lists.map(|list: Vec<&str>| {
+        let mut client = peer;
+        for hop in list.iter().rev().filter(|hop| !hop.trim().is_empty()) {
+            match hop_address(hop) {
+                Some(address) if is_trusted(client) => client = address,
+                _ => break,
+            }
+        }
+        client
+    });
+    let mut strangers = said.into_iter().filter(|address| !is_trusted(*address));
+    match strangers.next() {
+        Some(client) if strangers.all(|other| other == client) => client,
+        Some(_) => peer,
+        // Nobody but proxies: one of them asks for itself.
+        None => said.into_iter().find(|address| *address != peer).unwrap_or(peer),
+    }
+}
+
+/// All lines of a header as one list.
+fn all(headers: &HeaderMap, name: &str) -> String {
+    let lines = headers.get_all(name).iter().map(|line| line.to_str().unwrap_or("unknown"));
+    lines.collect::<Vec<_>>().join(",")
+}
+
+/// What is one client for a limit: who has an IPv6 address has all those that begin with the same four groups.
+pub fn network(address: Ipv6Addr) -> [u16; 4] {
+    let [a, b, c, d, ..] = address.segments();
+    [a, b, c, d]
+}
+
+/// The same as an address.
+pub fn place(address: IpAddr) -> IpAddr {
+    match address {
+        IpAddr::V4(_) => address,
+        IpAddr::V6(address) => {
+            let [a, b, c, d] = network(address);
+            [a, b, c, d, 0, 0, 0, 0].into()
+        }
+    }
+}
+
+/// An address as proxies write it: `192.0.2.1`, `192.0.2.1:4711`, `2001:db8::1`, `[2001:db8::1]:4711`, `fe80::1%eth0`.
+fn hop_address(hop: &str) -> Option<IpAddr> {
+    let hop = hop.trim().trim_matches('"');
+    let host = match (hop.strip_prefix('['), hop.split_once(':')) {
+        (Some(rest), _) => rest.split_once(']')?.0,
+        (None, Some((host, port))) if !port.contains(':') => host,
+        _ => hop,
+    };
+    let host = host.split_once('%').map_or(host, |(address, _zone)| address);
+    host.parse::<IpAddr>().ok().map(|address| address.to_canonical())
+}
+
+/// Whom each element of `Forwarded` is for, `unknown` where it doesn't say. `None`: a quote stays open, so that what
+/// the last proxy wrote can't be told from what others did.
+fn forwarded(list: &str) -> Option<Vec<String>> {
+    let (mut elements, mut quoted, mut escaped) = (vec![vec![String::new()]], false, false);
+    for c in list.chars() {
+        let pairs = elements.last_mut()?;
+        match c {
+            '\\' if quoted && !escaped => {
+                escaped = true;
+                continue;
+            }
+            '"' if !escaped => quoted = !quoted,
+            ';' if !quoted => pairs.push(String::new()),
+            ',' if !quoted => elements.push(vec![String::new()]),
+            _ => pairs.last_mut()?.push(c),
+        }
+        escaped = false;
+    }
+    let said = elements.iter().filter(|pairs| pairs.iter().any(|pair| !pair.trim().is_empty()));
+    let hops = said.map(|pairs| {
+        let mut pairs = pairs.iter().filter_map(|pair| pair.split_once('='));
+        let hop = pairs.find(|(name, _)| name.trim().eq_ignore_ascii_case("for"));
+        hop.map_or("unknown", |(_, hop)| hop).to_owned()
+    });
+    (!quoted).then(|| hops.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serverv2_config::AuthSettings;
+
+    use super::*;
+
+    fn client(peer: &str, lines: &[(&'static str, &str)]) -> String {
+        let mut headers = HeaderMap::new();
+        for (name, line) in lines {
+            headers.append(*name, line.parse().unwrap());
+        }
+        let trusted = AuthSettings::trusting("10.0.0.0/8,192.0.2.1,fd00::/8").trusted_proxies;
+        behind(peer.parse().unwrap(), &headers, &trusted).to_string()
+    }
+
+    #[test]
+    fn only_what_trusted_proxies_wrote_counts() {
+        for (peer, lists, address) in [
+            // Nobody in between, or nobody who is trusted.
+            ("198.51.100.7", &[][..], "198.51.100.7"),
+            ("198.51.100.7", &["203.0.113.9"], "198.51.100.7"),
+            ("10.0.0.1", &[], "10.0.0.1"),
+            ("10.0.0.1", &["203.0.113.9"], "203.0.113.9"),
+            // The client wrote the first itself.
+            ("10.0.0.1", &["192.0.2.55, 203.0.113.9"], "203.0.113.9"),
+            ("10.0.0.1", &["192.0.2.55", "203.0.113.9"], "203.0.113.9"),
+            // Several proxies.
+            ("10.0.0.1", &["203.0.113.9, 10.9.9.9,192.0.2.1"], "203.0.113.9"),
+            ("10.0.0.1", &["203.0.113.9", "10.9.9.9"], "203.0.113.9"),
+            ("10.0.0.1", &["10.2.2.2"], "10.2.2.2"),
+            // Nonsense ends the list.
+            ("10.0.0.1", &["203.0.113.9, unknown"], "10.0.0.1"),
+            ("10.0.0.1", &["203.0.113.9, unknown, 10.3.3.3"], "10.3.3.3"),
+            ("10.0.0.1", &["203.0.113.9, ,"], "203.0.113.9"),
+            ("10.0.0.1", &["::ffff:203.0.113.9"], "203.0.113.9"),
+            ("10.0.0.1", &["fe80::1"], "fe80::1"),
+        ] {
+            let lines: Vec<_> = lists.iter().map(|list| (FORWARDED_FOR, *list)).collect();
+            assert_eq!(client(peer, &lines), address, "{peer} {lists:?}");
+        }
+    }
+
+    #[test]
+    fn an_address_is_read_as_each_proxy_writes_it() {
+        for (name, line, address) in [
+            // Azure's gateway, and Amazon's balancer if it is told to keep ports.
+            (FORWARDED_FOR, "203.0.113.9:54321", "203.0.113.9"),
+            (FORWARDED_FOR, "[2001:db8::9]:54321", "2001:db8::9"),
+            (FORWARDED_FOR, "[2001:db8::9]", "2001:db8::9"),
+            (FORWARDED_FOR, "[::ffff:203.0.113.9]:1", "203.0.113.9"),
+            (FORWARDED_FOR, "fe80::9%eth0", "fe80::9"),
+            // Google's balancer appends its own address, too.
+            (FORWARDED_FOR, "203.0.113.9,192.0.2.1", "203.0.113.9"),
+            // nginx.
+            (REAL_IP, "203.0.113.9", "203.0.113.9"),
+            (REAL_IP, "nonsense", "10.0.0.1"),
+            // HAProxy, and the examples of RFC 7239.
+            (FORWARDED, "proto=http;for=203.0.113.9", "203.0.113.9"),
+            (FORWARDED, "For=\"[2001:db8:cafe::17]:4711\"", "2001:db8:cafe::17"),
+            (FORWARDED, "for=192.0.2.43, for=\"203.0.113.9:80\";by=10.1.1.1", "203.0.113.9"),
+            (FORWARDED, "for=203.0.113.9;by=\"a,;\\\" \", for=10.5.5.5", "203.0.113.9"),
+            (FORWARDED, "for=192.0.2.43, for=_hidden", "10.0.0.1"),
+            (FORWARDED, "for=192.0.2.43, proto=https", "10.0.0.1"),
+            // The client opened a quote that was to swallow what the proxy appends.
+            (FORWARDED, "for=192.0.2.43;by=\"x, for=203.0.113.9", "10.0.0.1"),
+        ] {
+            assert_eq!(client("10.0.0.1", &[(name, line)]), address, "{name}: {line}");
+            assert_eq!(client("198.51.100.7", &[(name, line)]), "198.51.100.7", "{line}");
+        }
+        assert_eq!(client("fd00::1", &[(FORWARDED_FOR, "2001:db8::9")]), "2001:db8::9");
+    }
+
+    #[test]
+    fn an_invented_header_beside_the_proxys_own_makes_no_other_client() {
+        let own = [
+            (FORWARDED_FOR, "203.0.113.9"),
+            (FORWARDED, "for=203.0.113.9"),
+            (REAL_IP, "203.0.113.9"),
+        ];
+        let invented =
+            [(FORWARDED_FOR, "192.0.2.66"), (FORWARDED, "for=192.0.2.66"), (REAL_IP, "192.0.2.66")];
+        for (at, own) in own.iter().enumerate() {
+            for (other, invented) in invented.iter().enumerate().filter(|(other, _)| *other != at) {
+                assert_eq!(client("10.0.0.1", &[*own, *invented]), "10.0.0.1", "{at} {other}");
+            }
+        }
+        assert_eq!(client("10.0.0.1", &own), "203.0.113.9", "all say the same");
+        // The inner of two proxies names the outer one.
+        let two = [(FORWARDED_FOR, "203.0.113.9, 10.7.7.7"), (REAL_IP, "10.7.7.7")];
+        assert_eq!(client("10.0.0.1", &two), "203.0.113.9");
+    }
+
+    proptest! {
+        #[test]
+        fn whatever_a_client_says_a_proxy_that_appends_is_believed(said in "[ -~]{0,40}") {
+            let list = format!("{said}, 203.0.113.9:1");
+            prop_assert_eq!(client("10.0.0.1", &[(FORWARDED_FOR, &list)]), "203.0.113.9");
+            let list = format!("{said}, for=203.0.113.9");
+            let client = client("10.0.0.1", &[(FORWARDED, &list)]);
+            prop_assert!(["203.0.113.9", "10.0.0.1"].contains(&&*client), "{}", client);
+        }
+    }
+}

@@ -1,0 +1,419 @@
+//! Events about the battle a session is in (contract 3.5.4-3.5.9).
+//!
+//! Questions are answered by the replica on its worker, in their place among the battle's messages.
+//! Inputs are checked there first, then proposed, and answered with what they came to once this
+//! node's replica has consumed them: legal when checked and illegal when applied is said honestly.
+//!
+//! Newer clients leave their battle when they are refused its state, and when they are told of any event that there is no
+//! battle. So while a battle lives, its replica is waited for; and what a page asks or chooses too late has an answer that
+//! it can live with.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::Deserialize;
+use serde_json::Value as Json;
+use serverv2_base::events::Event;
+use serverv2_battle::engine::{
+    AnimationStart, Selection, TimerConfig, TimerState, Verdict, Viewer,
+};
+use serverv2_battle::host::BattleHost;
+use serverv2_battle::replica::{InputResult, Replica};
+use serverv2_battle::selection;
+use serverv2_machine::limits::ANIMATION_TEXT_MAX;
+use serverv2_machine::{
+    AppendInput, Command, Input, Machine, Numbered, PlayerId, Rejection, Reply, RoomId, Seat,
+    WallTime,
+};
+use serverv2_raft::seldom;
+use tokio::sync::oneshot;
+use tokio::time::{Instant, sleep, timeout_at};
+
+use super::dispatcher::Failure;
+use super::{ANSWER_PATIENCE, ANSWER_TIMEOUT, Asked, Gateway, OnAnswer};
+use crate::sockets::socket::{LocalSocket, NO_ANIMATION, Responder};
+use crate::sockets::wire::{Refusal, Status, unavailable_error};
+
+/// Payload of `startAnimation`.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct StartAnimation {
+    source: String,
+    expected_duration: f64,
+    owner_id: String,
+}
+
+/// Pause between two looks for the replica of a battle that lives.
+const LOOK_AGAIN: Duration = Duration::from_millis(50);
+
+/// How long a question waits for a battle that is being replayed. The player's clock is paused meanwhile.
+const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
+
+impl Asked {
+    /// Waits for a replica's answer. If that used up the time to commit, as a replay can, the time starts again.
+    async fn after<T>(&mut self, answer: impl Future<Output = T>) -> T {
+        let had_time = Instant::now() < self.deadline;
+        let answer = answer.await;
+        if had_time && Instant::now() >= self.deadline {
+            self.deadline = Instant::now() + ANSWER_PATIENCE;
+        }
+        answer
+    }
+}
+
+/// A battle's worker did not come to it in time, or has no replica of it yet.
+struct Busy;
+
+/// A question on its way to a replica. It comes back if there is none, or if too many wait for the worker.
+struct Question<Ask, Answer> {
+    ask: Option<Ask>,
+    reply: Option<oneshot::Sender<Result<Answer, Ask>>>,
+}
+
+impl<Ask, Answer> Question<Ask, Answer> {
+    fn put(mut self, replica: Option<&mut Replica>)
+    where
+        Ask: FnOnce(Option<&mut Replica>) -> Answer,
+    {
+        if replica.is_some()
+            && let (Some(ask), Some(reply)) = (self.ask.take(), self.reply.take())
+        {
+            // The asker may have gone.
+            let _ = reply.send(Ok(ask(replica)));
+        }
+    }
+}
+
+impl<Ask, Answer> Drop for Question<Ask, Answer> {
+    fn drop(&mut self) {
+        if let (Some(ask), Some(reply)) = (self.ask.take(), self.reply.take()) {
+            let _ = reply.send(Err(ask));
+        }
+    }
+}
+
+impl Gateway {
+    /// The room of this socket's session, live before ended, newest first. One that ended because
+    /// somebody left is no battle any more (contract 3.8); others can be looked at for a while.
+    fn room_of(&self, socket: &LocalSocket) -> Option<(RoomId, Seat)> {
+        let found = self.cluster.read(|machine, _| {
+            let (id, seat) = machine.seat_of(&socket.session)?;
+            let room = machine.room(id)?;
+            let left = room.seats.iter().any(|seat| seat.gone);
+            (room.is_live() || !left).then_some((id, seat))
+        });
+        found.value
+    }
+
+    pub(super) async fn ready(&self, mut asked: Asked) {
+        let Some((room, seat)) = self.room_of(&asked.socket) else {
+            return self.refuse(asked, Refusal::new("ROOM_NOT_FOUND", "BATTLE_NOT_FOUND")).await;
+        };
+        let is_ready = self.look(room, soon(), move |replica| Some(replica?.is_ready(seat)));
+        match asked.after(is_ready).await {
+            Ok(Some(true)) => {
+                asked.responder.success(Status::READY);
+                let (page, cluster) = (asked.socket, self.cluster.clone());
+                self.host.visit(room, move |replica| {
+                    if let Some(replica) = replica {
+                        replica.loaded(seat, page.as_ref(), cluster.log_time(), wall_time());
+                    }
+                });
+            }
+            Ok(Some(false)) => self.input(asked, room, Input::Ready(seat)).await,
+            Ok(None) => too_late(asked.responder),
+            Err(Busy) => unavailable(asked.responder),
+        }
+    }
+
+    pub(super) async fn submit_selection(&self, mut asked: Asked) {
+        let event = asked.responder.event();
+        let refused = |details: &str| Refusal::new(event.error_code(), details);
+        let Some((room, seat)) = self.room_of(&asked.socket) else {
+            return self.refuse(asked, refused(TOO_LATE)).await;
+        };
+        let payload = asked.payload();
+        let selection = match self.has_own_rules(room) {
+            true => Selection::own(payload),
+            false => selection::parse(payload, asked.socket.session.player),
+        };
+        let Ok(selection) = selection else {
+            return asked.responder.error("INVALID_SELECTION_DATA");
+        };
+        let resolved = self.look(room, soon(), move |replica| {
+            let replica = replica?;
+            let awaited = replica.progress().pending.contains(&seat);
+            // A choice that replaces a stored one is a luxury.
+            Some(match awaited || replica.admits_optional(seat) {
+                true => replica.battle().resolve(seat, selection),
+                false => Err(Verdict::NotLegal),
+            })
+        });
+        match asked.after(resolved).await {
+            Err(Busy) => self.refuse(asked, unavailable_error(event)).await,
+            Ok(None) => self.refuse(asked, refused(TOO_LATE)).await,
+            Ok(Some(Ok(selection))) => {
+                self.input(asked, room, Input::Select(seat, selection.to_log().into())).await;
+            }
+            Ok(Some(Err(verdict))) => self.refuse(asked, refused(verdict_details(verdict))).await,
+        }
+    }
+
+    /// Whether a battle is played by rules that a studio brought: then only they know what a choice looks like.
+    fn has_own_rules(&self, room: RoomId) -> bool {
+        let has =
+            |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_stored());
+        self.cluster.read(|machine, _| has(machine)).value
+    }
+
+    pub(super) async fn start_animation(&self, asked: Asked) {
+        let found = self.room_of(&asked.socket).zip(animation(asked.payload()));
+        let Some(((room, seat), (source, expected_ms, owner_id))) = found else {
+            return asked.responder.success(NO_ANIMATION);
+        };
+        let owner = self.look(room, soon(), move |replica| {
+            let replica = replica?;
+            let players = &replica.setup().players;
+            let owner =
+                Seat::BOTH.into_iter().find(|seat| players[seat.index()].player == owner_id)?;
+            replica.admits_optional(seat).then_some(owner)
+        });
+        match owner.await {
+            Ok(Some(owner)) => {
+                let input = Input::StartAnimation { by: seat, source, expected_ms, owner };
+                self.input(asked, room, input).await;
+            }
+            Ok(None) | Err(Busy) => asked.responder.success(NO_ANIMATION),
+        }
+    }
+
+    /// Both names do the same, without an answer; what can't be an animation's end is ignored.
+    pub(super) async fn end_animation(&self, asked: Asked) {
+        let id = asked.payload().get("animationId").and_then(Json::as_str);
+        let id = id.and_then(|id| id.parse().ok());
+        let (Some(id), Some((room, seat))) = (id, self.room_of(&asked.socket)) else {
+            return asked.responder.silent();
+        };
+        let worth_it = self.look(room, soon(), move |replica| {
+            replica.is_some_and(|it| it.battle().animations() > 0 && it.admits_optional(seat))
+        });
+        if let Ok(true) = worth_it.await {
+            self.input(asked, room, Input::EndAnimation { by: seat, id }).await;
+        } else {
+            asked.responder.silent();
+        }
+    }
+
+    /// Proposes an input; its answer comes from this node's replica.
+    async fn input(&self, asked: Asked, room: RoomId, input: Input) {
+        let command = AppendInput { session: asked.socket.session.clone(), room, input };
+        let host = self.host.clone();
+        let answer: OnAnswer = Box::new(move |responder, outcome| match outcome {
+            Ok(Reply::Numbered(Numbered { room, number })) => host.on_input(
+                room,
+                number,
+                Box::new(move |result| match result {
+                    Some(result) => answer_input(responder, result),
+                    None => too_late(responder),
+                }),
+            ),
+            Ok(other) => {
+                seldom!(error, ""; ?other, "a reply of another command's type");
+                responder.error("INTERNAL_ERROR");
+            }
+            Err(Failure::Unavailable) => unavailable(responder),
+            Err(Failure::Rejected(
+                Rejection::RoomUnknown | Rejection::NotSeated | Rejection::BattleOver,
+            )) => too_late(responder),
+            Err(Failure::Rejected(rejection)) => responder.error(rejection.code()),
+        });
+        self.commit(Command::AppendInput(command), asked, answer).await;
+    }
+
+    /// Asks a replica on its worker, in its place among the battle's messages; nobody, if the battle is over and there is
+    /// none. While the battle lives there will be one here in a moment: then it is asked again, until this time. A replay of
+    /// the battle extends the time.
+    async fn look<T: Send + 'static>(
+        &self,
+        room: RoomId,
+        mut until: Instant,
+        mut ask: impl FnOnce(Option<&mut Replica>) -> T + Send + 'static,
+    ) -> Result<T, Busy> {
+        let last = until + REPLAY_TIMEOUT;
+        loop {
+            let (reply, mut replied) = oneshot::channel();
+            let question = Question { ask: Some(ask), reply: Some(reply) };
+            self.host.visit(room, move |replica| question.put(replica));
+            let replied = loop {
+                let replied =
+                    timeout_at(until.min(Instant::now() + LOOK_AGAIN), &mut replied).await;
+                if replied.is_err() && self.host.is_replaying(room) {
+                    until = until.max(soon()).min(last);
+                }
+                if replied.is_ok() || Instant::now() >= until {
+                    break replied;
+                }
+            };
+            match replied {
+                Ok(Ok(Ok(answer))) => return Ok(answer),
+                Ok(Ok(Err(back))) => ask = back,
+                // What the worker has, it does when it comes.
+                Ok(Err(_)) | Err(_) => return Err(Busy),
+            }
+            let lives = |machine: &Machine| machine.room(room).is_some_and(|room| room.is_live());
+            if !self.cluster.read(|machine, _| lives(machine)).value {
+                return Ok(ask(None));
+            }
+            if Instant::now() + LOOK_AGAIN > until {
+                return Err(Busy);
+            }
+            sleep(LOOK_AGAIN).await;
+        }
+    }
+
+    /// Hands a question to the replica, which answers it in its place among the battle's messages.
+    pub(super) async fn ask_battle(&self, asked: Asked) {
+        let player = asked.payload().get("playerId").and_then(Json::as_str).map(str::to_owned);
+        let Asked { socket, responder, deadline, answered, .. } = asked;
+        let Some((room, seat)) = self.room_of(&socket) else {
+            return match responder.event() {
+                // He may watch one.
+                Event::GetState => {
+                    self.galleries.state(socket, responder);
+                    // One at a time: what waits for the galleries is bounded by the sockets, and answers keep their order.
+                    let _ = answered.await;
+                }
+                _ => answer_without_battle(responder),
+            };
+        };
+        let own = socket.session.player;
+        let cluster = self.cluster.clone();
+        let ask = move |replica: Option<&mut Replica>| {
+            let Some(replica) = replica else { return answer_without_battle(responder) };
+            let timers = || replica.timers(cluster.log_time(), wall_time());
+            match responder.event() {
+                Event::GetState => responder.success(replica.battle().look(Viewer::Player(seat))),
+                Event::GetAvailableSelection => {
+                    let choices = replica.available(seat);
+                    responder.success(
+                        choices.iter().map(|choice| choice.on_wire(own)).collect::<Vec<_>>(),
+                    );
+                }
+                Event::GetPlayerTimerState => {
+                    let wanted = player.unwrap_or_else(|| own.to_string());
+                    let found =
+                        timers().into_iter().find(|timer| timer.player_id.as_str() == wanted);
+                    responder.success(found);
+                }
+                Event::GetAllPlayerTimerStates => responder.success(timers()),
+                Event::GetTimerConfig => {
+                    responder.success(TimerConfig::from(replica.setup().clocks));
+                }
+                Event::IsTimerEnabled => responder.success(true),
+                _ => responder.error("INTERNAL_ERROR"),
+            }
+        };
+        // Until then nothing else of this socket is looked at, so answers keep the order of questions. One that nobody
+        // answers says itself that the battle is busy.
+        let _ = self.look(room, deadline.max(soon()), ask).await;
+    }
+}
+
+/// The answer of a request's first time, to a retry of it.
+pub(super) fn answer_retry(host: &BattleHost, responder: Responder, reply: &Reply) {
+    match (responder.event(), reply) {
+        (Event::JoinMatchmaking, Reply::Queued(_)) => responder.success(Status::QUEUED),
+        (Event::CancelMatchmaking, Reply::Done(_)) => responder.success(Status::CANCELED),
+        (_, Reply::Numbered(Numbered { room, number })) => {
+            let answer = move |result: Option<&InputResult>| match (result, responder.event()) {
+                (Some(result), _) => answer_input(responder, result),
+                // The room is gone since; what was proposed had been found legal.
+                (None, Event::SubmitPlayerSelection) => responder.success(Status::ACTION_ACCEPTED),
+                (None, Event::Ready) => responder.success(Status::READY),
+                (None, Event::StartAnimation) => responder.success(NO_ANIMATION),
+                (None, _) => responder.silent(),
+            };
+            host.on_input(*room, *number, Box::new(answer));
+        }
+        _ => responder.error("INVALID_REQUEST_ID"),
+    }
+}
+
+/// What contract 3.5 says to a session in no room.
+fn answer_without_battle(responder: Responder) {
+    match responder.event() {
+        Event::IsTimerEnabled => responder.success(false),
+        Event::GetPlayerTimerState => responder.success(None::<TimerState>),
+        // A page may come to a message that asks for a choice long after it was sent.
+        Event::GetAvailableSelection | Event::GetAllPlayerTimerStates => {
+            responder.success([(); 0]);
+        }
+        Event::GetTimerConfig => responder.success(serde_json::Map::new()),
+        _ => responder.error("BATTLE_NOT_FOUND"),
+    }
+}
+
+fn answer_input(responder: Responder, result: &InputResult) {
+    match (responder.event(), result) {
+        (Event::Ready, _) => responder.success(Status::READY),
+        (Event::EndAnimation | Event::ReportAnimationEnd, _) => responder.silent(),
+        (_, InputResult::Choice(Verdict::Accepted)) => responder.success(Status::ACTION_ACCEPTED),
+        (_, InputResult::Choice(verdict)) => responder.error(verdict_details(*verdict)),
+        (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),
+        (_, InputResult::Animation(AnimationStart::Disabled)) => responder.success(NO_ANIMATION),
+        // A client key that belonged to another kind of input.
+        (_, InputResult::Ready | InputResult::Done) => responder.error("INVALID_REQUEST_ID"),
+    }
+}
+
+fn verdict_details(verdict: Verdict) -> &'static str {
+    match verdict {
+        Verdict::Accepted => "ACTION_ACCEPTED",
+        Verdict::NotLegal => "INVALID_SELECTION",
+        Verdict::UnknownSkill => "Unknown skill",
+        Verdict::UnknownPet => "Unknown pet",
+        Verdict::Malformed => "INVALID_SELECTION_DATA",
+    }
+}
+
+/// What a choice is told for which there is no battle any more: the page may still have the end to show.
+const TOO_LATE: &str = "INVALID_SELECTION";
+
+/// The battle is over.
+fn too_late(responder: Responder) {
+    match responder.event() {
+        Event::SubmitPlayerSelection => responder.error(TOO_LATE),
+        _ => responder.error("BATTLE_NOT_FOUND"),
+    }
+}
+
+fn unavailable(responder: Responder) {
+    let refusal = unavailable_error(responder.event());
+    responder.refuse(refusal);
+}
+
+/// Until when a battle's worker is waited for before its player is told to try again.
+fn soon() -> Instant {
+    Instant::now() + ANSWER_TIMEOUT
+}
+
+fn wall_time() -> WallTime {
+    WallTime(serverv2_base::system::random::wall_ms())
+}
+
+/// All three fields must be there, and neither empty nor zero (contract 3.5.9).
+pub(super) fn animation(payload: &Json) -> Option<(Arc<str>, u32, PlayerId)> {
+    // A list of the three values would be read, too.
+    let payload = payload.as_object()?;
+    let StartAnimation { source, expected_duration, owner_id } =
+        StartAnimation::deserialize(payload).ok()?;
+    let fits = !source.is_empty() && source.len() <= ANIMATION_TEXT_MAX && expected_duration > 0.0;
+    // A float that is too large becomes the largest integer, which the engine cuts to its limit.
+    #[expect(
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "saturates, and is positive"
+    )]
+    let expected_ms = expected_duration.ceil() as u32;
+    fits.then_some((source.into(), expected_ms, owner_id.parse().ok()?))
+}

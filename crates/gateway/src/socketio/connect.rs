@@ -1,0 +1,363 @@
+//! From handshake to goodbye: who may connect, and one task per socket that lives as long as it.
+//!
+//! All handlers are attached before the connection is confirmed, since clients send their first
+//! question in the same instant. What comes before the session is committed waits in the inbox.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use serverv2_base::events::{Event, PONG, Push};
+use serverv2_machine::{CloseSession, OpenSession, Player, Rejection, SessionId, SessionKey};
+use serverv2_raft::{ProposeError, seldom};
+use socketioxide::SocketIo;
+use socketioxide::extract::{AckSender, Event as Name, SocketRef, TryData};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio_util::sync::CancellationToken;
+use tracing::debug;
+
+use super::Gateway;
+use super::admission::{Identity, Knocks};
+use super::inbox::{Admission, Inbound, Inbox, Inlet, Raw};
+use crate::auth::bans;
+use crate::net::client;
+use crate::sockets::counters::{Counters, Cut};
+use crate::sockets::cutter::Cutter;
+use crate::sockets::gates::Who;
+use crate::sockets::sessions::Arrival;
+use crate::sockets::socket::{LocalSocket, Pulse, Responder, Visitor};
+use crate::sockets::wire::{
+    Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, Refusal, unavailable_error,
+};
+
+/// How long a proposal that decides about a session is tried again before the socket is cut.
+const OPEN_PATIENCE: Duration = Duration::from_secs(15);
+/// A handshake costs an address as much as so many events: two entries of the log follow from it.
+const HANDSHAKE_TOKENS: f64 = 5.0;
+/// Pause between two tries.
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// A socket between its admission and its confirmation.
+struct Admitted {
+    account: Player,
+    visitor: Visitor,
+    pulse: Arc<Pulse>,
+    inbox: Inbox,
+    closed: CancellationToken,
+    arrival: Arrival,
+    place: OwnedSemaphorePermit,
+}
+
+/// A socket whose session is decided.
+struct Guest {
+    socket: Arc<LocalSocket>,
+    account: Box<Player>,
+    inbox: Inbox,
+    closed: CancellationToken,
+    place: OwnedSemaphorePermit,
+    /// Whether the session is open, so that events are served.
+    serves: bool,
+}
+
+impl Guest {
+    /// The next event to be served; `None` once the connection is gone.
+    async fn next(&mut self) -> Option<Inbound> {
+        if !self.serves {
+            return None;
+        }
+        tokio::select! {
+            biased;
+            inbound = self.inbox.recv() => inbound,
+            () = self.closed.cancelled() => None,
+        }
+    }
+}
+
+/// Handed from the middleware to the connect handler through the socket's extensions.
+#[derive(Clone)]
+struct Handover(Arc<Mutex<Option<Admitted>>>);
+
+/// Serves the default namespace.
+pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
+    let admit = {
+        let gateway = gateway.clone();
+        move |socket: SocketRef, TryData(auth): TryData<HandshakeAuth>| {
+            let gateway = gateway.clone();
+            // What is no object says nothing, like what is missing.
+            async move {
+                let admitted = gateway.admit(&socket, auth.unwrap_or_default()).await;
+                admitted.inspect_err(|why| gateway.counters.turned_away(*why))
+            }
+        }
+    };
+    let connected = {
+        let gateway = gateway.clone();
+        move |socket: SocketRef| {
+            let gateway = gateway.clone();
+            async move { gateway.accompany(socket).await }
+        }
+    };
+    use socketioxide::handler::ConnectHandler as _;
+    io.ns("/", connected.with(admit));
+}
+
+impl Gateway {
+    /// Lets a client in, or not; attaches all handlers.
+    async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), HandshakeError> {
+        if !Knocks::are_few(socket) {
+            self.cutter.cut(socket, Cut::Flood);
+            return Err(HandshakeError::AuthenticationError);
+        }
+        let place = self.places.clone().try_acquire_owned();
+        let place = place.map_err(|_| HandshakeError::AuthenticationError)?;
+        let address = client::address(socket.req_parts(), &self.settings.trusted_proxies);
+        let from = address.map(Who::Address);
+        if from.is_some_and(|from| !self.gates.pass(from, HANDSHAKE_TOKENS).is_served()) {
+            return Err(HandshakeError::AuthenticationError);
+        }
+        if bans::find(&self.cluster, None, address).is_some() {
+            return Err(HandshakeError::Banned);
+        }
+        let Identity { account, session: chosen, token } = self.identify(socket, auth).await?;
+        if bans::find(&self.cluster, Some(account.id), None).is_some() {
+            return Err(HandshakeError::Banned);
+        }
+        let session = match &chosen {
+            Some(id) => id.parse().map_err(|_| HandshakeError::AuthenticationError)?,
+            None => invented_session_id(),
+        };
+        let pulse = Arc::new(Pulse::new());
+        let (rate, gates) = (self.settings.event_rate, self.gates.clone());
+        let (inlet, inbox) = Inlet::new(pulse.clone(), rate, gates, account.id, address);
+        let session = SessionKey { player: account.id, session };
+        let address =
+            address.map_or_else(|| Arc::from("unknown"), |address| address.to_string().into());
+        let admitted = Admitted {
+            account,
+            arrival: self.sessions.arriving(&session),
+            visitor: Visitor { session, address, chosen: chosen.is_some(), token },
+            pulse,
+            inbox,
+            closed: inlet.closed.clone(),
+            place,
+        };
+        subscribe(socket, &Arc::new(inlet), &self.cutter, &self.counters);
+        socket.extensions.insert(Handover(Arc::new(Mutex::new(Some(admitted)))));
+        Ok(())
+    }
+
+    /// The life of one socket. Most of it is waiting: whatever else it does has its memory only meanwhile.
+    async fn accompany(self: Arc<Self>, io: SocketRef) {
+        let Some(mut guest) = Box::pin(self.receive(io)).await else { return };
+        while let Some(inbound) = guest.next().await {
+            Box::pin(self.handle(&guest.socket, inbound)).await;
+        }
+        guest.closed.cancelled().await;
+        Box::pin(self.take_leave(guest)).await;
+    }
+
+    /// From the connection to the open session.
+    async fn receive(&self, io: SocketRef) -> Option<Guest> {
+        let handover = io.extensions.remove::<Handover>();
+        let admitted = handover.and_then(|handover| handover.0.lock().take())?;
+        let Admitted { account, visitor, pulse, mut inbox, closed, arrival, place } = admitted;
+        let cutter = self.cutter.clone();
+        let socket = Arc::new(LocalSocket::new(io, visitor, pulse, cutter, closed.clone()));
+        self.sessions.connected(&socket);
+        self.heartbeat.begin(&socket);
+        let mut first = None;
+        let open = async { self.may_stay(&socket) && self.open_session(&socket, &account).await };
+        let opened = tokio::select! {
+            opened = open => opened,
+            never = refuse_late(&socket, &mut inbox, &mut first) => match never {},
+        };
+        drop(arrival);
+        if opened {
+            if let Some(inbound) = first {
+                self.handle(&socket, inbound).await;
+            }
+        } else {
+            socket.cut(Cut::NoSession);
+        }
+        Some(Guest { socket, account: Box::new(account), inbox, closed, place, serves: opened })
+    }
+
+    /// What follows when the connection is gone.
+    async fn take_leave(&self, guest: Guest) {
+        let Guest { socket, account, place, .. } = guest;
+        self.sessions.disconnected(&socket);
+        // No longer than a newcomer may take to be decided.
+        let _ =
+            tokio::time::timeout(OPEN_PATIENCE, self.sessions.newcomer_decided(&socket.session))
+                .await;
+        if !self.is_stopping() {
+            self.pass_on(&socket, &account).await;
+            self.close_session(&socket).await;
+        }
+        drop(place);
+    }
+
+    /// Commits the session; an unknown outcome is tried again, which is harmless.
+    async fn open_session(&self, socket: &LocalSocket, account: &Player) -> bool {
+        let open = OpenSession {
+            session: socket.session.clone(),
+            socket: socket.id.clone(),
+            address: socket.address.clone(),
+            chosen: socket.chosen,
+            authenticated: socket.token.is_some(),
+        };
+        let command = self.records.session(open, account);
+        let tries = tokio::time::timeout(OPEN_PATIENCE, async {
+            loop {
+                match self.commit_seen(command.clone()).await {
+                    // It may be over again, unseen where the effect feed had a gap.
+                    Ok(()) => return self.has_session(socket),
+                    // This process was counted out and is coming back under its next incarnation, which may
+                    // not be known yet.
+                    Err(ProposeError::Rejected(
+                        Rejection::StaleIncarnation | Rejection::NodeUnknown,
+                    )) => {
+                        tokio::time::sleep(RETRY_PAUSE).await;
+                    }
+                    Err(ProposeError::Rejected(rejection)) => {
+                        debug!(session = %socket.session, %rejection, "a session was refused");
+                        return false;
+                    }
+                    Err(ProposeError::Stopped) => return false,
+                    Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+                }
+            }
+        });
+        tries.await.unwrap_or(false)
+    }
+
+    fn has_session(&self, socket: &LocalSocket) -> bool {
+        self.cluster.read(|machine, _| machine.session(&socket.session).is_some()).value
+    }
+
+    /// The log gives a session to its next newest socket, but for those that it does not know: they are many,
+    /// or came below behaviour level 3. Then the newest one here is opened again before the goodbye.
+    async fn pass_on(&self, socket: &LocalSocket, account: &Player) {
+        let is_last = self.cluster.read(|machine, _| {
+            let session = machine.session(&socket.session);
+            session.is_some_and(|known| *known.socket == socket.id && known.older == 0)
+        });
+        if !is_last.value {
+            return;
+        }
+        while let Some(next) = self.sessions.newest(&socket.session) {
+            let is_its = self.open_session(&next, account).await;
+            if !is_its || !next.is_closed() {
+                return;
+            }
+            // Its own goodbye may have come before it was opened again.
+            self.close_session(&next).await;
+        }
+    }
+
+    /// Commits the goodbye; without it the session would stay open for as long as this process lives.
+    async fn close_session(&self, socket: &LocalSocket) {
+        let command = CloseSession {
+            session: socket.session.clone(),
+            socket: socket.id.clone(),
+            grace_ms: self.settings.grace_ms,
+        };
+        loop {
+            match self.cluster.propose(command.clone(), None).await {
+                Ok(_)
+                | Err(ProposeError::Stopped)
+                // Lost with the former life of this process: the log has closed it.
+                | Err(ProposeError::Rejected(Rejection::StaleIncarnation)) => return,
+                // Too many of this node's answers are open: it is no less gone for that.
+                Err(ProposeError::Rejected(rejection)) => {
+                    seldom!(warn, rejection; session = %socket.session, %rejection, "a session's goodbye is tried again");
+                    tokio::time::sleep(RETRY_PAUSE).await;
+                }
+                Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
+            }
+        }
+    }
+}
+
+/// Answers, until the session is open, what has waited too long for that. `first` is the event that
+/// waits in front of the inbox.
+async fn refuse_late(
+    socket: &Arc<LocalSocket>,
+    inbox: &mut Inbox,
+    first: &mut Option<Inbound>,
+) -> Infallible {
+    loop {
+        let Some(inbound) = first else {
+            match inbox.recv().await {
+                Some(inbound) => *first = Some(inbound),
+                None => std::future::pending().await,
+            }
+            continue;
+        };
+        tokio::time::sleep_until(inbound.deadline()).await;
+        if let Some(Inbound { event, ack, .. }) = first.take() {
+            Responder::new(socket.clone(), event, ack).0.refuse(unavailable_error(event));
+        }
+    }
+}
+
+/// Attaches one handler for all events. Its body runs in order of arrival; the tasks that the library makes of
+/// it have nothing left to do. Events that nobody knows are counted, and left out.
+fn subscribe(socket: &SocketRef, inlet: &Arc<Inlet>, cutter: &Cutter, counters: &Arc<Counters>) {
+    let door = Arc::new((inlet.clone(), cutter.clone(), counters.clone()));
+    socket.on_fallback(move |io: SocketRef, Name(name): Name, raw: Raw, ack: AckSender| {
+        let (inlet, cutter, counters) = &*door;
+        if let Some(event) = Event::of(&name) {
+            counters.received(event);
+            let inbound = Inbound { event, raw, ack, received: Instant::now() };
+            receive(inlet, cutter, counters, &io, inbound);
+        } else {
+            if name == PONG {
+                inlet.pong();
+            }
+            if !inlet.ignore(&raw, |warning| warn(&io, warning)) {
+                end_flood(inlet, cutter, &io);
+            }
+        }
+        std::future::ready(())
+    });
+    let inlet = inlet.clone();
+    socket.on_disconnect(move || {
+        inlet.closed.cancel();
+        std::future::ready(())
+    });
+}
+
+fn receive(inlet: &Inlet, cutter: &Cutter, counters: &Counters, io: &SocketRef, inbound: Inbound) {
+    match inlet.admit(inbound, |warning| warn(io, warning)) {
+        Admission::Queued => {}
+        Admission::Refused(Inbound { event, ack, .. }) => {
+            counters.refused();
+            let refusal = Refusal::new(event.error_code(), "RATE_LIMIT_EXCEEDED");
+            // A full outbound queue here means a flood; the next event will cut the socket.
+            let _ = ack.send(&Envelope::<()>::Error(refusal));
+        }
+        Admission::Flood => end_flood(inlet, cutter, io),
+    }
+}
+
+fn warn(io: &SocketRef, warning: RateLimitWarning) {
+    // Who reads nothing goes without it.
+    let _ = io.emit(Push::RateLimitWarning.name(), &warning);
+}
+
+fn end_flood(inlet: &Inlet, cutter: &Cutter, io: &SocketRef) {
+    // What had been sent before the cut took effect is no second flood.
+    if !inlet.closed.is_cancelled() {
+        inlet.closed.cancel();
+        cutter.cut(io, Cut::Flood);
+    }
+}
+
+/// The form of the existing server: base-36 milliseconds, `_`, 8 characters.
+fn invented_session_id() -> SessionId {
+    let id = serverv2_base::system::random::nano_id();
+    let millis = serverv2_base::system::random::base36(serverv2_base::system::random::wall_ms());
+    format!("{millis}_{}", &id.as_str()[..8]).parse().expect("short and printable")
+}

@@ -1,0 +1,144 @@
+//! How a private room is to play, in its clients' words.
+
+use std::sync::Arc;
+
+use serde::Deserialize;
+use serde_json::{Map, Value as Json};
+use serverv2_machine::{PartyConfig, RuleSetId};
+use serverv2_stores::credentials::{CodeKey, passwords};
+
+use super::refusals;
+use crate::sockets::wire::Refusal;
+
+/// How browsers may reach each other.
+const TRANSPORTS: [&str; 4] = ["auto", "webrtc", "webtransport", "relay"];
+
+/// What a client has said; what is missing stays as it is.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(super) struct Wanted {
+    rule_set_id: Option<String>,
+    is_private: Option<bool>,
+    password: Option<String>,
+    battle_mode: Option<String>,
+    #[serde(rename = "p2pTransport")]
+    transport: Option<String>,
+    required_pack_lock: Option<Map<String, Json>>,
+    required_asset_lock: Option<Map<String, Json>>,
+}
+
+impl Wanted {
+    pub(super) fn read(payload: &Json) -> Result<Self, Refusal> {
+        if payload.is_null() {
+            return Ok(Self::default());
+        }
+        Self::deserialize(payload).map_err(|error| refusals::bad_config(error.to_string()))
+    }
+
+    /// Whether it names a rule set, be it the same one.
+    pub(super) fn names_rules(&self) -> bool {
+        self.rule_set_id.is_some()
+    }
+
+    /// All of it. `before`: of a room that is there.
+    pub(super) fn config(
+        self,
+        before: Option<&PartyConfig>,
+        key: &CodeKey,
+        rule_set: impl Fn(Option<&str>) -> RuleSetId,
+    ) -> Result<PartyConfig, Refusal> {
+        let rules = match self.rule_set_id.as_deref() {
+            Some("") => return Err(refusals::no_rule_set()),
+            Some(id) => rule_set(Some(id)),
+            None => before.map_or_else(|| rule_set(None), |it| it.rule_set.clone()),
+        };
+        let is_private = self.is_private.unwrap_or_else(|| before.is_some_and(|it| it.is_private));
+        let password = match self.password.as_deref() {
+            Some("") if is_private => {
+                return Err(refusals::bad_config("私密房间密码不能为空"));
+            }
+            None | Some("") if !is_private => None,
+            Some(text) => Some(passwords::set(key, text)),
+            None => before.and_then(|it| it.password),
+        };
+        if is_private && password.is_none() {
+            return Err(refusals::bad_config("私密房间必须设置密码"));
+        }
+        let transport = self.transport.as_deref().map(|name| match TRANSPORTS.contains(&name) {
+            true => Ok(Arc::from(name)),
+            false => Err(refusals::bad_config(format!("p2pTransport: {}", TRANSPORTS.join(", ")))),
+        });
+        let known_transport =
+            || before.map_or_else(|| "auto".into(), |it| Arc::clone(&it.transport));
+        let lock = |wanted: Option<Map<String, Json>>, known: Option<&Option<Arc<str>>>| {
+            let wanted = wanted.filter(|lock| !lock.is_empty());
+            let wanted = wanted.map(|lock| Arc::from(Json::Object(lock).to_string()));
+            wanted.or_else(|| known.cloned().flatten())
+        };
+        // The server plays unless the browsers want to: what they would need, few homes' networks let through.
+        let is_among_peers = match self.battle_mode.as_deref() {
+            None => before.is_some_and(|it| it.is_among_peers),
+            Some("p2p") => true,
+            Some("server") => false,
+            Some(_) => return Err(refusals::bad_config("battleMode: server, p2p")),
+        };
+        Ok(PartyConfig {
+            rule_set: rules,
+            is_private,
+            password,
+            is_among_peers,
+            transport: transport.transpose()?.unwrap_or_else(known_transport),
+            pack_lock: lock(self.required_pack_lock, before.map(|it| &it.pack_lock)),
+            asset_lock: lock(self.required_asset_lock, before.map(|it| &it.asset_lock)),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use serverv2_config::Secret;
+
+    use super::*;
+
+    fn config(payload: &Json, before: Option<&PartyConfig>) -> Result<PartyConfig, Refusal> {
+        let key = CodeKey::new(&Secret::new("secret"));
+        Wanted::read(payload)?.config(before, &key, |id| id.unwrap_or("default").parse().unwrap())
+    }
+
+    #[test]
+    fn the_server_plays_unless_a_client_asks_for_browsers() {
+        let from_a_page =
+            json!({"ruleSetId": "competitive_ruleset", "isPrivate": false, "p2pTransport": "auto"});
+        assert!(!config(&from_a_page, None).unwrap().is_among_peers);
+        assert!(config(&json!({"battleMode": "p2p"}), None).unwrap().is_among_peers);
+        assert_eq!(config(&Json::Null, None).unwrap().rule_set.as_str(), "default");
+    }
+
+    #[test]
+    fn a_private_room_has_a_password_and_keeps_it_until_it_is_public() {
+        let error = config(&json!({"isPrivate": true}), None).unwrap_err();
+        assert_eq!((error.code, &*error.details), ("INVALID_CONFIG", "私密房间必须设置密码"));
+        let room = config(&json!({"isPrivate": true, "password": "x"}), None).unwrap();
+        // The page leaves an empty field out.
+        let again = config(&json!({"isPrivate": true, "ruleSetId": "a"}), Some(&room)).unwrap();
+        assert_eq!(again.password, room.password);
+        assert!(config(&json!({"isPrivate": true, "password": ""}), Some(&room)).is_err());
+        let public = config(&json!({"isPrivate": false}), Some(&room)).unwrap();
+        assert_eq!(public.password, None);
+    }
+
+    #[test]
+    fn what_no_room_can_be_is_refused_by_name() {
+        for (payload, part) in [
+            (json!({"battleMode": "chess"}), "battleMode"),
+            (json!({"p2pTransport": "pigeon"}), "p2pTransport"),
+            (json!({"isPrivate": "yes"}), "boolean"),
+        ] {
+            let error = config(&payload, None).unwrap_err();
+            assert_eq!(error.code, "INVALID_CONFIG");
+            assert!(error.details.contains(part), "{error:?}");
+        }
+        assert_eq!(config(&json!({"ruleSetId": ""}), None).unwrap_err().code, "INVALID_RULESET");
+    }
+}

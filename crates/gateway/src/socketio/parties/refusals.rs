@@ -1,0 +1,115 @@
+//! Why something can't be done in a private room, in the words that clients show to their players.
+
+use serverv2_base::events::Event;
+use serverv2_machine::{PartyRefusal, Rejection};
+
+use crate::sockets::wire::Refusal;
+
+/// The refusal of a change.
+pub(super) fn refusal(event: Event, rejection: &Rejection) -> Refusal {
+    let Rejection::Party(why) = rejection else { return other(event, rejection) };
+    let (code, details) = match why {
+        PartyRefusal::Unknown => ("ROOM_NOT_FOUND", "房间不存在"),
+        PartyRefusal::NotIn => ("NOT_IN_ROOM", "该会话不在任何房间中"),
+        PartyRefusal::Elsewhere => ("ALREADY_IN_ROOM", "该会话已在其他房间中"),
+        PartyRefusal::Inside => ("ALREADY_IN_ROOM", "该会话已在房间中"),
+        PartyRefusal::Queued => ("INVALID_STATE", "当前在匹配队列中，请先取消匹配"),
+        PartyRefusal::Fighting => ("INVALID_STATE", "当前在战斗中"),
+        PartyRefusal::NotWaiting => ("INVALID_STATE", not_waiting(event)),
+        PartyRefusal::OtherPacks => ("PACK_LOCK_MISMATCH", "资源包与房间要求不一致"),
+        PartyRefusal::OtherAssets => ("ASSET_LOCK_MISMATCH", "资源文件与房间要求不一致"),
+        PartyRefusal::WrongPassword => ("INVALID_PASSWORD", "房间密码错误"),
+        PartyRefusal::Full if event == Event::SwitchToPlayer => {
+            ("PLAYER_LIMIT_REACHED", "玩家数量已达上限")
+        }
+        PartyRefusal::Full => ("ROOM_FULL", "房间已满"),
+        PartyRefusal::NotHost => return not_host(event),
+        PartyRefusal::TargetUnknown => ("PLAYER_NOT_FOUND", "目标用户不在房间中"),
+        PartyRefusal::Oneself if event == Event::KickPlayerFromPrivateRoom => {
+            ("CANNOT_KICK_SELF", "不能踢出自己")
+        }
+        PartyRefusal::Oneself => ("CANNOT_TRANSFER_TO_SELF", "不能转移房主权限给自己"),
+        PartyRefusal::NotPlaying if event == Event::TogglePrivateRoomReady => {
+            ("ROOM_NOT_FOUND", "玩家不在房间中")
+        }
+        PartyRefusal::NotPlaying => ("PLAYER_NOT_FOUND", "玩家不在房间中"),
+        PartyRefusal::NotWatching => ("SPECTATOR_NOT_FOUND", "观战者不在房间中"),
+        PartyRefusal::TooFew => ("INVALID_STATE", "玩家数量不足"),
+        PartyRefusal::NotReady => ("INVALID_STATE", "还有玩家未设置队伍"),
+        PartyRefusal::OtherRules => ("INVALID_STATE", "规则集已更改，请重试"),
+        PartyRefusal::TooMany if event == Event::StartPrivateRoomBattle => {
+            ("INVALID_STATE", "创建战斗房间失败")
+        }
+        PartyRefusal::TooMany => ("INTERNAL_ERROR", "创建房间失败"),
+    };
+    Refusal::new(code, details)
+}
+
+fn not_waiting(event: Event) -> &'static str {
+    match event {
+        Event::SwitchToSpectator | Event::SwitchToPlayer => "只能在等待状态下转换角色",
+        Event::UpdatePrivateRoomRuleSet => "只能在等待状态下更改规则集",
+        Event::UpdatePrivateRoomConfig => "只能在等待状态下更改房间配置",
+        Event::StartPrivateRoomBattle => "无法开始战斗",
+        _ => "房间状态不允许加入",
+    }
+}
+
+fn not_host(event: Event) -> Refusal {
+    let details = match event {
+        Event::StartPrivateRoomBattle => return Refusal::new("INVALID_STATE", "无法开始战斗"),
+        Event::KickPlayerFromPrivateRoom => "只有房主可以踢出玩家",
+        Event::TransferPrivateRoomHost => "只有房主可以转移房主权限",
+        Event::UpdatePrivateRoomRuleSet => "只有房主可以更改规则集",
+        _ => "只有房主可以更改房间配置",
+    };
+    Refusal::new("NOT_HOST", details)
+}
+
+fn other(event: Event, rejection: &Rejection) -> Refusal {
+    match rejection {
+        Rejection::SessionGone => Refusal::new("AUTHENTICATION_REQUIRED", "需要认证"),
+        Rejection::NoPack => no_engine(),
+        Rejection::TeamTooLarge => Refusal::new("INVALID_TEAM", "队伍数据过大"),
+        // Some node of the cluster is of an older build.
+        Rejection::NotEverywhere => Refusal::new("INTERNAL_ERROR", "服务器正在升级，请稍后再试"),
+        other => Refusal::new(event.error_code(), other.code()),
+    }
+}
+
+pub(super) fn bad_config(details: impl Into<String>) -> Refusal {
+    Refusal::new("INVALID_CONFIG", details)
+}
+
+pub(super) fn no_rule_set() -> Refusal {
+    Refusal::new("INVALID_RULESET", "规则集ID不能为空")
+}
+
+pub(super) fn no_team() -> Refusal {
+    Refusal::new("INVALID_TEAM", "队伍数据不能为空")
+}
+
+pub(super) fn no_host_team() -> Refusal {
+    Refusal::new("INVALID_TEAM", "房主队伍不能为空")
+}
+
+pub(super) fn bad_team(details: impl Into<String>) -> Refusal {
+    Refusal::new("TEAM_VALIDATION_FAILED", details)
+}
+
+pub(super) fn no_signals() -> Refusal {
+    Refusal::new("INVALID_STATE", "只有 p2p 房间可以转发点对点信令")
+}
+
+/// `is_known`: the player is there, by another session.
+pub(super) fn no_target(is_known: bool) -> Refusal {
+    match is_known {
+        true => Refusal::new("SIGNAL_TARGET_NOT_FOUND", "目标会话不在房间中"),
+        false => Refusal::new("PLAYER_NOT_FOUND", "目标用户不在房间中"),
+    }
+}
+
+/// There are no rules to play by.
+pub(super) fn no_engine() -> Refusal {
+    Refusal::new("INVALID_STATE", "战斗系统未初始化")
+}

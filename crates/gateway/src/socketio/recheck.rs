@@ -1,0 +1,185 @@
+//! Checks waiting players' teams again after another pack was activated.
+//!
+//! The machine holds back every ticket that was checked for another pack. The node that has the ticket's session checks
+//! it again and proposes the verdict. That depends on the replicated state alone, so it survives a change of leader, and a
+//! verdict that was lost is proposed again.
+//!
+//! A private room needs no hold, because starting its battle checks all teams for the pack that it names. Here its
+//! players are only told early.
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use serverv2_base::events::{Event, Push};
+use serverv2_battle::team::gate::{Candidate, Purpose, Refused};
+use serverv2_machine::{
+    ChangeParty, Machine, Member, PartyChange, Readmission, RecheckTicket, Records, RuleSetChoice,
+    SessionKey,
+};
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tracing::debug;
+
+use super::Gateway;
+use super::parties::purpose;
+use super::teams::ActivePack;
+use crate::sockets::socket::LocalSocket;
+use crate::sockets::wire::{Envelope, Refusal, unavailable_error};
+
+/// Shortest pause between two looks at the state.
+const PAUSE: Duration = Duration::from_millis(50);
+/// Longest pause, after which a verdict that was not committed is proposed again.
+const RETRY: Duration = Duration::from_secs(1);
+/// Verdicts that are proposed together. The remaining tickets wait for the next batch.
+const BATCH: usize = 64;
+
+/// Runs until the dispatcher ends, whose progress wakes it.
+pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u64>) {
+    let mut rooms_checked_for = None;
+    while let Some(gateway) = gateway.upgrade() {
+        while gateway.recheck_tickets().await {}
+        let pack = gateway.cluster.read(|machine, _| machine.active_pack().cloned()).value;
+        if pack != rooms_checked_for {
+            rooms_checked_for = pack;
+            gateway.recheck_rooms().await;
+        }
+        drop(gateway);
+        tokio::time::sleep(PAUSE).await;
+        if let Ok(Err(_)) = tokio::time::timeout(RETRY, delivered.changed()).await {
+            return;
+        }
+    }
+}
+
+/// Tells a player why they no longer wait with their team.
+pub(super) fn tell_refused(socket: &LocalSocket, reason: &str) {
+    let refusal = Refusal::new(Event::JoinMatchmaking.error_code(), reason);
+    socket.push(Push::MatchmakingError, &Envelope::<()>::Error(refusal));
+}
+
+/// A ticket that waits for its verdict.
+struct HeldTicket {
+    session: SessionKey,
+    place: u64,
+    choice: RuleSetChoice,
+    candidate: Candidate,
+}
+
+impl Gateway {
+    /// Decides the oldest held tickets of this node. Says whether any verdict was committed, so more may follow.
+    async fn recheck_tickets(self: &Arc<Self>) -> bool {
+        let found = self.cluster.read(|machine, records| {
+            let tickets = self.held_tickets(machine, records);
+            machine
+                .active_pack()
+                .filter(|_| !tickets.is_empty())
+                .map(|pack| (pack.clone(), tickets))
+        });
+        let Some((pack, tickets)) = found.value else { return false };
+        let active = self.active_pack().await;
+        let pack = active.as_ref().map_or(pack, |active| active.pack.clone());
+        let mut commands = Vec::new();
+        for ticket in tickets {
+            let (session, place) = (ticket.session.clone(), ticket.place);
+            let verdict = match &active {
+                Some(active) => self.verdict(active, ticket).await,
+                None => Err(unavailable_error(Event::JoinMatchmaking).details),
+            };
+            commands.push(RecheckTicket::new(session, place, pack.clone(), verdict));
+        }
+        let mut proposals = JoinSet::new();
+        for command in commands {
+            let cluster = self.cluster.clone();
+            proposals.spawn(async move { cluster.propose(command, None).await });
+        }
+        let mut any = false;
+        for outcome in proposals.join_all().await {
+            any |=
+                outcome.inspect_err(|error| debug!(%error, "a recheck was not committed")).is_ok();
+        }
+        any
+    }
+
+    fn held_tickets(&self, machine: &Machine, records: &dyn Records) -> Vec<HeldTicket> {
+        let me = self.cluster.node();
+        let is_here = |session| machine.session(session).is_some_and(|held| held.node == me);
+        let tickets = machine.held_tickets().filter(|ticket| is_here(ticket.session));
+        let held = tickets.take(BATCH).map(|ticket| {
+            let name = machine.display_name(records, ticket.session);
+            HeldTicket {
+                session: ticket.session.clone(),
+                place: ticket.place,
+                choice: machine.choice_of(ticket.session),
+                candidate: Candidate::stored(ticket.session.player, &name, ticket.team),
+            }
+        });
+        held.collect()
+    }
+
+    async fn verdict(
+        &self,
+        active: &ActivePack,
+        ticket: HeldTicket,
+    ) -> Result<Readmission, String> {
+        let admitted = active.admit(ticket.candidate, &ticket.choice, Purpose::Battle).await;
+        let admitted = admitted.map_err(|refused| refused.to_string())?;
+        let (line, clocks) = (admitted.rule_set.line(), self.clocks_for(&admitted));
+        let known = self.reports.ratings.known(ticket.session.player, &line.rule_set).await;
+        Ok(Readmission { team: admitted.team, clocks, line, known })
+    }
+
+    /// Checks the players of waiting rooms who are connected here, or nowhere.
+    async fn recheck_rooms(&self) {
+        let me = self.cluster.node();
+        let players = self.cluster.read(|machine, _| {
+            let waiting = machine.parties().filter(|party| party.is_waiting());
+            let sessions = waiting.flat_map(|party| &party.players).map(|member| &member.session);
+            let ours = sessions.filter(|it| machine.session(it).is_none_or(|held| held.node == me));
+            ours.cloned().collect::<Vec<_>>()
+        });
+        for session in players.value {
+            self.recheck_player(&session).await;
+        }
+    }
+
+    /// If the room's rule set is gone or the player's team no longer passes, they are no longer ready, and are told why.
+    pub(super) async fn recheck_player(&self, session: &SessionKey) {
+        let look = || self.cluster.read(|machine, _| machine.party_of(session).cloned()).value;
+        let Some(active) = self.active_pack().await else { return };
+        let Some(party) = look().filter(|party| party.is_waiting()) else { return };
+        let Some(member) = party.member(session) else { return };
+        let rule_set = party.config.rule_set.clone();
+        let choice = RuleSetChoice::Named(rule_set.clone());
+        let checked = match ready_team(member) {
+            Some(team) => {
+                let candidate = Candidate::stored(session.player, &member.name, team);
+                active.admit(candidate, &choice, purpose(&party)).await.map(drop)
+            }
+            None => {
+                active.engine.rule_sets().chosen(&choice).map(drop).map_err(Refused::RuleSetGone)
+            }
+        };
+        let Err(refused) = checked else { return };
+        // The player may have brought another team while the rules were asked.
+        let now = look();
+        if now.as_ref().and_then(|now| now.member(session)).map(ready_team)
+            != Some(ready_team(member))
+        {
+            return;
+        }
+        if member.is_ready {
+            let change = PartyChange::GetReady { team: None, rule_set };
+            let command = ChangeParty { session: session.clone(), change };
+            if let Err(error) = self.commit_seen(command.into()).await {
+                debug!(%error, "a player whose team no longer fits stays ready");
+            }
+        }
+        if let Some(socket) = self.sessions.current(session) {
+            tell_refused(&socket, &refused.to_string());
+        }
+    }
+}
+
+fn ready_team(member: &Member) -> Option<&str> {
+    member.team.as_deref().filter(|_| member.is_ready)
+}

@@ -1,0 +1,87 @@
+//! Runs the gate for teams ([`gate::admit`]) against the active pack, without blocking the async threads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serverv2_base::system::random;
+use serverv2_battle::engine::BattleEngine;
+use serverv2_battle::team::gate::{self, Admitted, Candidate, Purpose, Refused};
+use serverv2_machine::{Clocks, Command, PackRef, PacksView, RuleSetChoice};
+use tokio::task::spawn_blocking;
+use tokio::time::Instant;
+
+use super::Gateway;
+
+/// How long a player may wait for the rules of a new cluster, and how often it is looked.
+const STORED_PATIENCE: Duration = Duration::from_secs(3);
+const STORED_LOOK: Duration = Duration::from_millis(20);
+
+/// The pack that was active at one moment, with its engine. Commands name it, so the log knows what a team was checked for.
+pub(super) struct ActivePack {
+    pub pack: PackRef,
+    pub(super) engine: Arc<dyn BattleEngine>,
+}
+
+impl ActivePack {
+    /// Checks a team. A studio's rules answer from another process, so they are asked on a blocking thread.
+    pub(super) async fn admit(
+        &self,
+        candidate: Candidate,
+        choice: &RuleSetChoice,
+        purpose: Purpose,
+    ) -> Result<Admitted, Refused> {
+        let (engine, choice) = (self.engine.clone(), choice.clone());
+        let admit =
+            move || gate::admit(&*engine, &candidate, &choice, purpose, &mut random::nano_id);
+        if !self.pack.is_stored() {
+            return admit();
+        }
+        let failed = |_| Err(Refused::Rules("The rules can't read this team".to_owned()));
+        spawn_blocking(admit).await.unwrap_or_else(failed)
+    }
+}
+
+impl Gateway {
+    /// The pack with which new battles are played; `None` if there is none, or it can't be loaded here.
+    pub(super) async fn active_pack(&self) -> Option<ActivePack> {
+        let pack = self.cluster.read(|machine, _| machine.active_pack().cloned()).value?;
+        if pack.is_stored() {
+            self.stored(&pack).await;
+        }
+        let engine = if self.engines.is_loaded(&pack) {
+            self.engines.get(&pack)
+        } else {
+            let (engines, pack) = (self.engines.clone(), pack.clone());
+            spawn_blocking(move || engines.get(&pack)).await.ok()?
+        };
+        Some(ActivePack { pack, engine: engine? })
+    }
+
+    /// Waits a little until the rules of a new cluster are in its log.
+    async fn stored(&self, pack: &PackRef) {
+        let is_whole =
+            || self.cluster.read(|_, records| PacksView::of(records).is_whole(pack)).value;
+        let until = Instant::now() + STORED_PATIENCE;
+        while !is_whole() && Instant::now() < until {
+            tokio::time::sleep(STORED_LOOK).await;
+        }
+    }
+
+    /// The first of the newer forms of a command that every node can apply, else the oldest form.
+    pub(super) fn newest_supported(
+        &self,
+        newer: impl IntoIterator<Item = Command>,
+        oldest: Command,
+    ) -> Command {
+        let level = self.cluster.read(|machine, _| machine.level()).value;
+        newer.into_iter().find(|command| command.since_level() <= level).unwrap_or(oldest)
+    }
+
+    /// The clocks of the battle that an admitted team will fight.
+    pub(super) fn clocks_for(&self, admitted: &Admitted) -> Clocks {
+        match admitted.is_legacy {
+            true => self.settings.clocks,
+            false => self.settings.clocks_of(admitted.rule_set.clocks()),
+        }
+    }
+}

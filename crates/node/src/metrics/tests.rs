@@ -1,0 +1,108 @@
+//! docs/monitoring.md: what a node says to Prometheus, for people. That alerts ask for nothing else is shown by
+//! tests/js/watch.test.mjs.
+
+use std::net::TcpListener;
+
+use axum::body::Body;
+use axum::http::Request;
+use serverv2_testkit::docs::{self, cell, code};
+use tower::ServiceExt as _;
+
+use super::*;
+use crate::server::run::service;
+use crate::server::testing::Node;
+
+/// Labels whose values are no list of ours, and those that are told once for all metrics.
+const OPEN: [&str; 4] = ["version", "method", "route", "status_code"];
+const UNTOLD: [&str; 2] = ["instance_id", "le"];
+
+#[derive(Default)]
+struct Metric {
+    name: String,
+    help: String,
+    kind: String,
+    labels: Vec<(String, Vec<String>)>,
+}
+
+#[tokio::test]
+async fn each_metric_is_on_its_page() {
+    let metrics = metrics(&everything().await);
+    assert!(metrics.len() > 60, "there are many");
+    let table = |of: &dyn Fn(&str) -> bool| {
+        let mut rows: Vec<String> = metrics.iter().filter(|it| of(&it.name)).map(row).collect();
+        rows.sort();
+        format!("| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n{}", rows.concat())
+    };
+    let is_ours = |name: &str| name.starts_with("serverv2_");
+    let is_usual = |name: &str| name.starts_with("process_");
+    let parts = [
+        ("metrics", table(&is_ours)),
+        ("process", table(&is_usual)),
+        ("existing names", table(&|name| !is_ours(name) && !is_usual(name))),
+    ];
+    docs::check("monitoring.md", &parts);
+}
+
+/// The page of a node that has answered a request, with a Redis and a database.
+async fn everything() -> String {
+    // Nobody answers there: that there is one is enough.
+    let redis = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("redis://{}", redis.local_addr().unwrap());
+    let node = Node::start(&[("REDIS_URL", &url)]).await;
+    let app = &node.app;
+    let _ = service(app).oneshot(Request::get("/ready").body(Body::empty()).unwrap()).await;
+    let process = ProcessSample::take(&app.readiness, &mut Cpu::default());
+    let mut node = NodeSample::take(&app.measured(), 0);
+    node.database_away = Some(false);
+    let sample = Sample { state: app.readiness.now().0, process, node: Some(node) };
+    let mut registry = registry(&app.settings, sample);
+    app.metrics.requests.register(&mut registry);
+    String::from_utf8(written(&registry).unwrap().to_vec()).unwrap()
+}
+
+/// A page taken apart.
+fn metrics(page: &str) -> Vec<Metric> {
+    let mut all: Vec<Metric> = Vec::new();
+    for line in page.lines() {
+        if let Some((name, help)) = line.strip_prefix("# HELP ").and_then(|it| it.split_once(' ')) {
+            all.push(Metric { name: name.to_owned(), help: help.to_owned(), ..Metric::default() });
+            continue;
+        }
+        let metric = all.last_mut().expect("a page begins with a help text");
+        if line.starts_with("# TYPE ") {
+            metric.kind = line.rsplit(' ').next().unwrap_or_default().to_owned();
+        } else if let Some((labels, _)) =
+            line.split_once('{').and_then(|it| it.1.rsplit_once("\"}"))
+        {
+            for (label, value) in labels.split("\",").filter_map(|it| it.split_once("=\"")) {
+                metric.saw(label, value);
+            }
+        }
+    }
+    all
+}
+
+impl Metric {
+    fn saw(&mut self, label: &str, value: &str) {
+        if UNTOLD.contains(&label) {
+            return;
+        }
+        let at = self.labels.iter().position(|(known, _)| known == label).unwrap_or_else(|| {
+            self.labels.push((label.to_owned(), Vec::new()));
+            self.labels.len() - 1
+        });
+        let values = &mut self.labels[at].1;
+        if !OPEN.contains(&label) && !values.iter().any(|known| known == value) {
+            values.push(value.to_owned());
+        }
+    }
+}
+
+fn row(Metric { name, help, kind, labels }: &Metric) -> String {
+    let labels = labels.iter().map(|(label, values)| match values.is_empty() {
+        true => code(label),
+        false => format!("{}: {}", code(label), values.join(", ")),
+    });
+    let labels = labels.collect::<Vec<_>>().join("<br>");
+    format!("| {} | {kind} | {labels} | {} |\n", code(name), cell(help))
+}

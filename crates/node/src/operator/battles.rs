@@ -1,0 +1,112 @@
+//! Battle reports as an operator sees them.
+
+use serde::{Deserialize, Serialize};
+use serde_json::Value as Json;
+use serde_json::value::RawValue;
+use serverv2_base::text::time::zulu;
+use serverv2_machine::ReportId;
+use serverv2_stores::reports::{Metadata, Report};
+
+use super::{Refusal, Wanted};
+use crate::rest::App;
+
+/// The newest battles.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Battles {
+    /// Of how many whose reports are kept.
+    pub total: u64,
+    pub battles: Vec<BattleRow>,
+}
+
+/// What is kept of one.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BattleRow {
+    pub battle_id: String,
+    pub(crate) room_id: Option<String>,
+    pub players: [Side; 2],
+    pub started_at: String,
+    pub(crate) ended_at: Option<String>,
+    pub seconds: Option<u32>,
+    /// Who won, by id.
+    pub winner: Option<String>,
+    /// `running`, or as the report has it.
+    pub reason: String,
+}
+
+/// One side.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Side {
+    pub player_id: String,
+    pub player_name: String,
+}
+
+/// A battle with all that happened in it.
+#[derive(Debug, Serialize)]
+pub(crate) struct Battle {
+    #[serde(flatten)]
+    pub(crate) row: BattleRow,
+    /// All messages, in order; none while it runs, or where a battle could not be rendered.
+    pub(crate) messages: Box<RawValue>,
+    /// The state at the end.
+    pub(crate) state: Box<RawValue>,
+    /// Why there are no messages, if somebody knows.
+    #[serde(rename = "withoutMessages", skip_serializing_if = "Option::is_none")]
+    pub(crate) without_messages: Option<String>,
+}
+
+/// Reads reports, the newest first.
+pub(super) async fn list(app: &App, wanted: &Wanted) -> Result<Battles, Refusal> {
+    let page = app.reports.kept.page(wanted.offset, wanted.limit()).await?;
+    Ok(Battles { total: page.total, battles: page.rows.iter().map(row).collect() })
+}
+
+/// Reads one report, by its own id or that of its room.
+pub(super) async fn whole(app: &App, id: &str) -> Result<Battle, Refusal> {
+    let mut found = app.reports.kept.find(id).await?;
+    if let (None, Ok(room)) = (&found, id.parse()) {
+        found = app.reports.kept.find(&ReportId::of(room).to_string()).await?;
+    }
+    let report = found.ok_or_else(|| {
+        Refusal::unknown("BATTLE_UNKNOWN", format!("no report of a battle {id} is kept"))
+    })?;
+    let (report, body) = app.reports.kept.whole(report).await?;
+    let empty = |text: &str| RawValue::from_string(text.to_owned()).unwrap_or_default();
+    let (messages, state) = match body {
+        Some(body) => (body.messages, body.final_state),
+        None => (empty("[]"), empty("{}")),
+    };
+    let without_messages = match &report.metadata {
+        Metadata::Ours { without_messages, .. } => without_messages.clone(),
+        Metadata::Stored(stored) => {
+            let stored: Json = serde_json::from_str(stored.get()).unwrap_or_default();
+            stored["battleMessages"].as_str().map(str::to_owned)
+        }
+    };
+    let without_messages = without_messages.filter(|_| messages.get() == "[]");
+    Ok(Battle { row: row(&report), messages, state, without_messages })
+}
+
+fn row(report: &Report) -> BattleRow {
+    let side = |side: usize| {
+        let it = &report.sides[side];
+        Side { player_id: it.player.clone(), player_name: it.name.clone() }
+    };
+    BattleRow {
+        battle_id: report.id.clone(),
+        room_id: match &report.metadata {
+            Metadata::Ours { room, .. } => Some(room.clone()),
+            Metadata::Stored(_) => None,
+        },
+        players: [side(0), side(1)],
+        started_at: zulu(report.started),
+        ended_at: report.end.as_ref().map(|end| zulu(end.at)),
+        seconds: report.end.as_ref().map(|end| end.seconds),
+        winner: report.winner.map(|winner| report.sides[winner].player.clone()),
+        reason: match &report.end {
+            Some(_) => report.reason.to_string(),
+            None => "running".to_owned(),
+        },
+    }
+}

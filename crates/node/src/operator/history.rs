@@ -1,0 +1,299 @@
+//! What has happened in the last hours, as this node has seen it: figures at intervals, and events.
+//!
+//! It is kept in memory and begins anew with each process. Elections, nodes that come and go, and services that are
+//! away are noticed by looking once a second; what operators do is told.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use serverv2_base::system::random;
+use serverv2_base::text::time::zulu;
+use serverv2_machine::WallTime;
+use serverv2_raft::{Figures, HistogramCounts};
+use tokio::time::{MissedTickBehavior, interval};
+use tracing::info;
+
+use super::overview;
+use crate::rest::App;
+
+/// How often events are looked for.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Looks for each sample.
+const LOOKS_PER_SAMPLE: usize = 10;
+/// Samples that are kept: a day.
+const SAMPLES_MAX: usize = 24 * 60 * 60 / LOOKS_PER_SAMPLE;
+/// Events that are kept.
+const EVENTS_MAX: usize = 1_000;
+
+/// How things were at a moment, and what came about since the sample before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Sample {
+    /// Milliseconds since 1970.
+    pub(crate) at: u64,
+    /// Of the cluster.
+    pub(crate) players: usize,
+    pub(crate) queue: usize,
+    pub(crate) rooms: usize,
+    /// Of this node.
+    pub(crate) sockets: usize,
+    /// Percent of all cores.
+    pub(crate) load: f64,
+    /// Commands that came to be applied.
+    pub(crate) commands: u64,
+    /// From a proposal of this node to its answer, on average.
+    pub(crate) answer_ms: f64,
+    /// How long its log waited for the disk, on average.
+    pub(crate) sync_ms: f64,
+}
+
+/// Something that happened.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Event {
+    pub(crate) at: String,
+    /// `leader`, `node`, `service` or `operator`.
+    pub(crate) kind: String,
+    pub(crate) is_bad: bool,
+    pub(crate) text: String,
+}
+
+/// What is told of it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Told {
+    pub(crate) every_ms: u64,
+    pub(crate) samples: Vec<Sample>,
+    pub(crate) events: Vec<Event>,
+}
+
+#[derive(Default)]
+struct Kept {
+    samples: VecDeque<Sample>,
+    events: VecDeque<(u64, Event)>,
+}
+
+/// See the module's text.
+#[derive(Default)]
+pub struct History(Mutex<Kept>);
+
+impl History {
+    /// Begins to look; ends with the last handle.
+    pub fn start(app: &Arc<App>) -> Arc<Self> {
+        let this = Arc::<Self>::default();
+        tokio::spawn(keep_looking(Arc::downgrade(&this), Arc::downgrade(app)));
+        this
+    }
+
+    /// What is later than this moment, milliseconds since 1970; the oldest first.
+    pub(super) fn tell(&self, since: u64) -> Told {
+        let kept = self.0.lock();
+        let samples = kept.samples.iter().filter(|sample| sample.at > since);
+        let events = kept.events.iter().filter(|(at, _)| *at > since);
+        Told {
+            every_ms: ms(LOOK_EVERY) * LOOKS_PER_SAMPLE as u64,
+            samples: samples.copied().collect(),
+            events: events.map(|(_, event)| event.clone()).collect(),
+        }
+    }
+
+    /// Something happened.
+    pub(super) fn add(&self, kind: &str, is_bad: bool, text: String) {
+        let at = random::wall_ms();
+        let event = Event { at: zulu(WallTime(at)), kind: kind.to_owned(), is_bad, text };
+        let mut kept = self.0.lock();
+        if kept.events.len() == EVENTS_MAX {
+            kept.events.pop_front();
+        }
+        kept.events.push_back((at, event));
+    }
+
+    fn sample(&self, sample: Sample) {
+        let mut kept = self.0.lock();
+        if kept.samples.len() == SAMPLES_MAX {
+            kept.samples.pop_front();
+        }
+        kept.samples.push_back(sample);
+    }
+}
+
+async fn keep_looking(history: Weak<History>, app: Weak<App>) {
+    let mut period = interval(LOOK_EVERY);
+    period.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut seen = None;
+    let mut figures = None;
+    for look in 0_usize.. {
+        period.tick().await;
+        let (Some(history), Some(app)) = (history.upgrade(), app.upgrade()) else { return };
+        let now = Seen::look(&app);
+        if let Some(before) = &seen {
+            now.tell_changes(before, &history);
+        }
+        seen = Some(now);
+        if look % LOOKS_PER_SAMPLE == 0 {
+            let now = app.cluster.figures();
+            history.sample(sample(&app, figures.as_ref(), &now));
+            figures = Some(now);
+        }
+    }
+}
+
+fn sample(app: &App, before: Option<&Figures>, now: &Figures) -> Sample {
+    let (stats, condition) = (app.stats.now(&app.cluster), app.condition.now());
+    let since = |read: fn(&Figures) -> &HistogramCounts| {
+        let mean = |now: (u64, u64), before: (u64, u64)| {
+            let (sum, count) = (now.0.saturating_sub(before.0), now.1.saturating_sub(before.1));
+            if count == 0 { 0.0 } else { sum as f64 / count as f64 / 1_000.0 }
+        };
+        mean(totals(read(now)), before.map_or((0, 0), |before| totals(read(before))))
+    };
+    Sample {
+        at: random::wall_ms(),
+        players: stats.players.connected,
+        queue: stats.matchmaking.queue_size,
+        rooms: stats.rooms.active + stats.rooms.waiting,
+        sockets: condition.connections,
+        load: condition.load,
+        commands: now.commands_applied - before.map_or(0, |before| before.commands_applied),
+        answer_ms: since(|figures| &figures.answers),
+        sync_ms: since(|figures| &figures.syncs),
+    }
+}
+
+/// Their sum, and how many there are.
+fn totals(counts: &HistogramCounts) -> (u64, u64) {
+    (counts.sum, counts.buckets.iter().map(|(_, count)| count).sum::<u64>() + counts.above)
+}
+
+fn ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+/// What can change from one look to the next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Seen {
+    leader: Option<u64>,
+    term: u64,
+    /// Whether each node is live and stays.
+    nodes: BTreeMap<u64, (bool, bool)>,
+    /// State and text by name.
+    services: BTreeMap<String, (String, String)>,
+}
+
+impl Seen {
+    fn look(app: &App) -> Self {
+        let status = app.cluster.status();
+        let nodes = app.cluster.read(|machine, _| {
+            machine.nodes().map(|node| (node.id.0, (node.live, !node.draining))).collect()
+        });
+        let services = overview::services(app);
+        Self {
+            leader: status.leader.map(|node| node.0),
+            term: status.term,
+            nodes: nodes.value,
+            services: services.into_iter().map(|it| (it.name, (it.state, it.text))).collect(),
+        }
+    }
+
+    fn tell_changes(&self, before: &Self, history: &History) {
+        if (self.leader, self.term) != (before.leader, before.term) {
+            match self.leader {
+                Some(leader) => {
+                    let text = format!("node {leader} leads in term {}", self.term);
+                    info!(raft.term = self.term, "{text}");
+                    history.add("leader", false, text);
+                }
+                None if before.leader.is_some() => {
+                    history.add("leader", true, "no leader is known".into());
+                }
+                None => {}
+            }
+        }
+        for (node, (is_live, stays)) in &self.nodes {
+            let (was_live, stayed) = before.nodes.get(node).copied().unwrap_or((false, true));
+            match (was_live, is_live) {
+                (false, true) => history.add("node", false, format!("node {node} is here")),
+                (true, false) => {
+                    // Who has said goodbye is no fault.
+                    history.add("node", stayed, format!("node {node} is gone"));
+                }
+                _ if stayed && !stays && *is_live => {
+                    history.add("node", false, format!("node {node} is about to stop"));
+                }
+                _ => {}
+            }
+        }
+        for (name, (state, text)) in &self.services {
+            let was = before.services.get(name).map(|(state, _)| state);
+            if was.is_some_and(|was| was != state) {
+                history.add("service", state != "up", text.clone());
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn seen(leader: Option<u64>, term: u64, nodes: &[(u64, bool, bool)], redis: &str) -> Seen {
+        Seen {
+            leader,
+            term,
+            nodes: nodes.iter().map(|(node, live, stays)| (*node, (*live, *stays))).collect(),
+            services: [("redis".to_owned(), (redis.to_owned(), format!("Redis is {redis}.")))]
+                .into(),
+        }
+    }
+
+    #[test]
+    fn what_changes_is_an_event_and_what_stays_is_none() {
+        let history = History::default();
+        let first = seen(Some(1), 3, &[(1, true, true), (2, true, true)], "up");
+        first.tell_changes(&first, &history);
+        assert_eq!(history.tell(0).events, []);
+        let looks = [
+            seen(None, 3, &[(1, true, true), (2, true, true)], "away"),
+            seen(Some(2), 4, &[(1, false, true), (2, true, true)], "away"),
+            seen(Some(2), 4, &[(1, true, true), (2, true, false)], "up"),
+            seen(Some(1), 5, &[(1, true, true), (2, false, false)], "up"),
+        ];
+        let mut before = &first;
+        for now in &looks {
+            now.tell_changes(before, &history);
+            before = now;
+        }
+        let told = history.tell(0).events;
+        let told: Vec<_> = told.iter().map(|event| (event.is_bad, &*event.text)).collect();
+        let expected = [
+            (true, "no leader is known"),
+            (true, "Redis is away."),
+            (false, "node 2 leads in term 4"),
+            (true, "node 1 is gone"),
+            (false, "node 1 is here"),
+            (false, "node 2 is about to stop"),
+            (false, "Redis is up."),
+            (false, "node 1 leads in term 5"),
+            (false, "node 2 is gone"),
+        ];
+        assert_eq!(told, expected);
+    }
+
+    #[test]
+    fn only_so_much_is_kept_and_the_oldest_goes_first() {
+        let history = History::default();
+        for at in 0..SAMPLES_MAX as u64 + 5 {
+            history.sample(Sample { at, ..Sample::default() });
+        }
+        for event in 0..EVENTS_MAX + 5 {
+            history.add("operator", false, event.to_string());
+        }
+        let told = history.tell(0);
+        assert_eq!((told.samples.len(), told.samples[0].at), (SAMPLES_MAX, 5));
+        assert_eq!((told.events.len(), &*told.events[0].text), (EVENTS_MAX, "5"));
+        assert_eq!(history.tell(SAMPLES_MAX as u64 + 3).samples.len(), 1);
+    }
+}

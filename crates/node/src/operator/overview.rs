@@ -1,0 +1,225 @@
+//! The whole cluster at a glance.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use serverv2_base::system::random;
+use serverv2_base::text::time::zulu;
+use serverv2_gateway::health::condition::Told;
+use serverv2_machine::NodeId;
+use serverv2_raft::{MemberView, MembersView};
+
+use crate::rest::App;
+
+/// See the module's text.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct Overview {
+    pub(crate) at: String,
+    pub(crate) seen_by: u64,
+    pub(crate) leader: Option<u64>,
+    pub(crate) term: u64,
+    pub(crate) committed: u64,
+    pub(crate) level: u32,
+    /// A change of the voters is not finished.
+    pub(crate) is_joint: bool,
+    /// Why this node can't serve now.
+    pub(crate) waits_for: Vec<String>,
+    pub(crate) nodes: Vec<NodeRow>,
+    pub(crate) players: PlayerCounts,
+    pub(crate) rooms: RoomCounts,
+    pub(crate) queue: QueueCounts,
+    pub(crate) services: Vec<Service>,
+}
+
+/// One member.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct NodeRow {
+    pub(crate) node: u64,
+    /// What it calls itself, if it has said so.
+    pub(crate) name: Option<String>,
+    /// `leader`, `voter` or `learner`.
+    pub(crate) role: String,
+    /// `live`, `draining`, `gone`, or `new`: it has never served.
+    pub(crate) state: String,
+    /// Where peers reach it.
+    pub(crate) address: String,
+    pub(crate) heard_ms: Option<u64>,
+    /// Entries of the log that it is known not to have yet.
+    pub(crate) behind: Option<u64>,
+    pub(crate) level: u32,
+    pub(crate) health: Option<String>,
+    pub(crate) connections: Option<usize>,
+    pub(crate) connections_max: Option<usize>,
+    /// Processor time that it takes, percent of all cores.
+    pub(crate) load: Option<f64>,
+    pub(crate) home_rooms: usize,
+    /// Where its console may be reached.
+    pub(crate) console: Option<String>,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct PlayerCounts {
+    pub(crate) connected: usize,
+    pub(crate) disconnected: usize,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct RoomCounts {
+    pub(crate) waiting: usize,
+    pub(crate) active: usize,
+    pub(crate) ended: usize,
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct QueueCounts {
+    pub(crate) size: usize,
+    pub(crate) average_wait_ms: u64,
+}
+
+/// Something that this node uses.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Service {
+    pub(crate) name: String,
+    /// `off`, `up`, `away` or `refuses`.
+    pub(crate) state: String,
+    /// What that means for players: a sentence.
+    pub(crate) text: String,
+}
+
+/// Looks at everything.
+pub(super) async fn look(app: &App) -> Overview {
+    let view = app.cluster.members().await;
+    let told = app.balance.conditions();
+    let draining_and_homes = app.cluster.read(|machine, _| {
+        let draining: Vec<u64> =
+            machine.nodes().filter(|node| node.draining).map(|node| node.id.0).collect();
+        let mut homes = BTreeMap::<u64, usize>::new();
+        for room in machine.rooms().filter(serverv2_machine::RoomView::is_live) {
+            *homes.entry(room.home.0).or_default() += 1;
+        }
+        (draining, homes)
+    });
+    let (draining, homes) = draining_and_homes.value;
+    let stats = app.stats.now(&app.cluster);
+    let row = |member: &MemberView| {
+        let told = told.get(&NodeId(member.node));
+        let is_draining = draining.contains(&member.node);
+        let home_rooms = homes.get(&member.node).copied().unwrap_or(0);
+        let row = node(&view, member, told, is_draining, home_rooms);
+        // On a port of its own it is where only its node knows.
+        let pages = &app.settings.pages;
+        let has_console = pages.console && pages.console_bind.is_none();
+        NodeRow { console: row.console.filter(|_| has_console), ..row }
+    };
+    let nodes = view.members.iter().map(row).collect();
+    Overview {
+        at: zulu(serverv2_machine::WallTime(random::wall_ms())),
+        seen_by: view.seen_by,
+        leader: view.leader,
+        term: view.term,
+        committed: view.committed,
+        level: view.level,
+        is_joint: view.is_joint,
+        waits_for: app.readiness.waits_for(),
+        nodes,
+        players: PlayerCounts {
+            connected: stats.players.connected,
+            disconnected: stats.players.disconnected,
+        },
+        rooms: RoomCounts {
+            waiting: stats.rooms.waiting,
+            active: stats.rooms.active,
+            ended: stats.rooms.ended,
+        },
+        queue: QueueCounts {
+            size: stats.matchmaking.queue_size,
+            average_wait_ms: stats.matchmaking.average_wait_time,
+        },
+        services: services(app),
+    }
+}
+
+fn node(
+    view: &MembersView,
+    member: &MemberView,
+    told: Option<&Told>,
+    is_draining: bool,
+    home_rooms: usize,
+) -> NodeRow {
+    let condition = told.map(|told| told.condition);
+    let role = match (view.leader == Some(member.node), member.is_voter) {
+        (true, _) => "leader",
+        (false, true) => "voter",
+        (false, false) => "learner",
+    };
+    let state = match (member.is_live, is_draining, member.incarnation) {
+        (true, true, _) => "draining",
+        (true, false, _) => "live",
+        (false, _, 0) => "new",
+        (false, ..) => "gone",
+    };
+    NodeRow {
+        node: member.node,
+        name: told.map(|told| told.instance.id.clone()),
+        role: role.to_owned(),
+        state: state.to_owned(),
+        address: member.address.clone(),
+        heard_ms: member.heard_ms,
+        behind: member.has.map(|has| view.committed.saturating_sub(has)),
+        level: member.level,
+        health: condition.map(|it| it.health.name().to_owned()),
+        connections: condition.map(|it| it.connections),
+        connections_max: condition.map(|it| it.connections_max),
+        load: condition.map(|it| it.load),
+        home_rooms,
+        console: told
+            .map(|told| format!("http://{}:{}/console/", told.instance.host, told.instance.port)),
+    }
+}
+
+/// Redis, the database and the mirror, as this node finds them.
+pub(super) fn services(app: &App) -> Vec<Service> {
+    let service = |name: &str, state: &str, text: String| Service {
+        name: name.to_owned(),
+        state: state.to_owned(),
+        text,
+    };
+    let redis = match &app.redis {
+        None => service("redis", "off", "No Redis is used.".into()),
+        Some(redis) if !redis.presence().up => service(
+            "redis",
+            "away",
+            "Redis does not answer. Battles go on; other services see an old copy.".into(),
+        ),
+        Some(redis) if !redis.takes_writes() => service(
+            "redis",
+            "refuses",
+            "Redis answers and takes no writes: its memory may be full.".into(),
+        ),
+        Some(_) => service("redis", "up", "Redis answers.".into()),
+    };
+    let database = match &app.reports.database {
+        None => service("database", "off", "Players are kept in the cluster itself.".into()),
+        Some(database) if database.is_away() => service(
+            "database",
+            "away",
+            "The database does not answer. Battles go on; nobody can register or log in.".into(),
+        ),
+        Some(_) => service("database", "up", "The database answers.".into()),
+    };
+    let mirror = match &app.mirror {
+        None => service("mirror", "off", "Nothing is copied to Redis.".into()),
+        Some(mirror) => match mirror.reading() {
+            (true, reading) => service(
+                "mirror",
+                "up",
+                format!("This node writes the copy in Redis, {} ms behind.", reading.lag_ms),
+            ),
+            (false, _) => service("mirror", "up", "Another node writes the copy in Redis.".into()),
+        },
+    };
+    vec![redis, database, mirror]
+}

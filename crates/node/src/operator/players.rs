@@ -1,0 +1,273 @@
+//! Players as an operator sees them: who is connected, from where, and what he does.
+
+use serde::{Deserialize, Serialize};
+use serverv2_base::system::random;
+use serverv2_base::text::time::zulu;
+use serverv2_gateway::auth::bans::BanRow;
+use serverv2_machine::{Banned, BansView, BlocksView, Player, PlayerId, WallTime};
+use serverv2_stores::reports::{PlayerReport, Rated};
+
+use super::{Refusal, Wanted};
+use crate::rest::App;
+
+/// Battles that are shown of one player.
+const BATTLES_SHOWN: usize = 10;
+/// Players of one name that a refusal lists.
+const NAMESAKES_SHOWN: usize = 10;
+
+/// Players: those who are connected, or those of a name.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Players {
+    /// Of how many.
+    pub total: usize,
+    pub players: Vec<PlayerRow>,
+}
+
+/// A player in a list.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PlayerRow {
+    pub player_id: String,
+    pub player_name: String,
+    pub is_online: bool,
+    /// Known where he was looked for by name.
+    pub battles: Option<u64>,
+    pub wins: Option<u64>,
+}
+
+/// All about one player.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct PlayerAbout {
+    pub player_id: String,
+    pub player_name: String,
+    pub is_registered: bool,
+    pub created_at: String,
+    pub sessions: Vec<Connected>,
+    /// The battle that goes on.
+    pub room_id: Option<String>,
+    pub ticket: Option<Waiting>,
+    pub stats: Option<Stats>,
+    /// The best first.
+    #[serde(default)]
+    pub ratings: Vec<Rating>,
+    /// Whom he does not want to meet.
+    #[serde(default)]
+    pub blocked: Vec<Named>,
+    /// The last ones.
+    pub battles: Vec<Fought>,
+    /// The ban that holds.
+    #[serde(default)]
+    pub ban: Option<BanRow>,
+}
+
+/// A session of his.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Connected {
+    pub session_id: String,
+    pub node: u64,
+    pub address: String,
+    pub since: String,
+    /// Whether he has shown a token.
+    pub is_proven: bool,
+}
+
+/// His place in the queue.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Waiting {
+    pub waited_ms: u64,
+}
+
+/// What his battles came to.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Stats {
+    pub battles: u64,
+    pub wins: u64,
+    pub losses: u64,
+    pub draws: u64,
+}
+
+/// His rating by one rule set.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Rating {
+    pub rule_set_id: String,
+    pub rating: u32,
+    /// His place among all who have one.
+    pub rank: u64,
+    pub battles: u32,
+    pub wins: u32,
+}
+
+/// Another player.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Named {
+    pub player_id: String,
+    pub player_name: String,
+}
+
+/// A battle of his.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Fought {
+    pub battle_id: String,
+    pub opponent_name: String,
+    /// `won`, `lost`, `draw`, `abandoned` or `open`.
+    pub result: String,
+    pub started_at: String,
+}
+
+/// Lists players.
+pub(super) async fn list(app: &App, wanted: &Wanted) -> Result<Players, Refusal> {
+    if let Some(term) = wanted.search.as_deref().map(str::trim).filter(|term| !term.is_empty()) {
+        return find(app, term, wanted.limit()).await;
+    }
+    let (total, online) = app
+        .cluster
+        .read(|machine, _| {
+            let online: Vec<_> = machine.players_after(None).take(wanted.limit()).collect();
+            (machine.counts().online_players, online)
+        })
+        .value;
+    let names = app.records.names(online.clone()).await.unwrap_or_default();
+    let row = |player: PlayerId| PlayerRow {
+        player_id: player.as_str().to_owned(),
+        player_name: names.get(&player).map(|name| name.to_string()).unwrap_or_default(),
+        is_online: true,
+        battles: None,
+        wins: None,
+    };
+    Ok(Players { total, players: online.into_iter().map(row).collect() })
+}
+
+async fn find(app: &App, term: &str, limit: usize) -> Result<Players, Refusal> {
+    let found = app.reports.kept.search(term, limit).await?;
+    let is_online = |id: &str| {
+        let id = id.parse::<PlayerId>();
+        id.is_ok_and(|id| {
+            app.cluster.read(|machine, _| machine.sessions_of(id).next().is_some()).value
+        })
+    };
+    let players: Vec<_> = found
+        .into_iter()
+        .map(|player| PlayerRow {
+            is_online: is_online(&player.id),
+            player_id: player.id,
+            player_name: player.name,
+            battles: Some(player.stats.battles()),
+            wins: Some(player.stats.wins),
+        })
+        .collect();
+    Ok(Players { total: players.len(), players })
+}
+
+/// The account that is meant: by its id, or by a name that only one has.
+pub(super) async fn account(app: &App, named: &str) -> Result<Player, Refusal> {
+    let unknown = || {
+        Refusal::unknown("PLAYER_UNKNOWN", format!("no player has the id or the name {named:?}"))
+    };
+    if let Ok(id) = named.parse::<PlayerId>()
+        && let Some(player) = app.records.player(id).await?
+    {
+        return Ok(player);
+    }
+    let found = app.reports.kept.search(named, NAMESAKES_SHOWN + 1).await?;
+    let namesakes: Vec<_> = found.iter().filter(|player| player.name == named).collect();
+    match namesakes.as_slice() {
+        [] => Err(unknown()),
+        [one] => {
+            let id = one.id.parse().map_err(|_| unknown())?;
+            app.records.player(id).await?.ok_or_else(unknown)
+        }
+        several => {
+            let ids: Vec<&str> = several.iter().map(|player| &*player.id).collect();
+            let text = format!(
+                "several players have the name {named:?}. Say which one by id, such as {}",
+                ids[..ids.len().min(NAMESAKES_SHOWN)].join(", ")
+            );
+            Err(Refusal::new("PLAYER_AMBIGUOUS", text))
+        }
+    }
+}
+
+/// Reads all about one player.
+pub(super) async fn about(app: &App, named: &str) -> Result<PlayerAbout, Refusal> {
+    let player = account(app, named).await?;
+    let (id, now) = (player.id, WallTime(random::wall_ms()));
+    let (sessions, room_id, ticket, blocked, ban) = app
+        .cluster
+        .read(|machine, records| {
+            let sessions = machine.sessions_of(id).map(|(key, session)| Connected {
+                session_id: key.session.as_str().to_owned(),
+                node: session.node.0,
+                address: session.address.to_owned(),
+                since: zulu(session.opened),
+                is_proven: session.authenticated,
+            });
+            let room = machine.live_rooms_of(id).next().map(|room| room.id.as_str().to_owned());
+            let ticket = machine.tickets_of(id).next();
+            let ticket =
+                ticket.map(|ticket| Waiting { waited_ms: now.0.saturating_sub(ticket.wall.0) });
+            let ban = BansView::of(records).get(Banned::Player(id), now);
+            (sessions.collect(), room, ticket, BlocksView::of(records).list(id), ban)
+        })
+        .value;
+    let stats = app.reports.kept.stats(id.as_str()).await?;
+    let battles = app.reports.kept.page_of(id.as_str(), 0, BATTLES_SHOWN).await?;
+    let ratings = app.reports.ratings.of_player(id).await?;
+    let names = app.records.names(blocked.clone()).await?;
+    Ok(PlayerAbout {
+        player_id: id.as_str().to_owned(),
+        player_name: player.name.to_string(),
+        is_registered: player.is_registered(),
+        created_at: zulu(player.created),
+        sessions,
+        room_id,
+        ticket,
+        stats: stats.map(|stats| Stats {
+            battles: stats.battles(),
+            wins: stats.wins,
+            losses: stats.losses,
+            draws: stats.draws,
+        }),
+        ratings: ratings.into_iter().map(rating).collect(),
+        blocked: blocked
+            .into_iter()
+            .map(|other| Named {
+                player_id: other.to_string(),
+                player_name: names.get(&other).map(|name| name.to_string()).unwrap_or_default(),
+            })
+            .collect(),
+        battles: battles.rows.iter().map(fought).collect(),
+        ban: ban.map(|ban| BanRow::new(Banned::Player(id), &ban, Some(player.name.to_string()))),
+    })
+}
+
+fn rating(Rated { rule_set, rating, rank }: Rated) -> Rating {
+    Rating {
+        rule_set_id: rule_set.to_string(),
+        rating: rating.value,
+        rank,
+        battles: rating.games(),
+        wins: rating.wins,
+    }
+}
+
+fn fought(PlayerReport { report, own }: &PlayerReport) -> Fought {
+    let result = match (&report.end, report.winner) {
+        (None, _) => "open",
+        (Some(_), Some(winner)) if winner == *own => "won",
+        (Some(_), Some(_)) => "lost",
+        (Some(_), None) if report.result == "draw" => "draw",
+        (Some(_), None) => "abandoned",
+    };
+    Fought {
+        battle_id: report.id.clone(),
+        opponent_name: report.sides[1 - own].name.clone(),
+        result: result.to_owned(),
+        started_at: zulu(report.started),
+    }
+}

@@ -1,0 +1,168 @@
+//! Rooms as an operator sees them, and what has happened in one, with nothing hidden.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serverv2_base::text::time::zulu;
+use serverv2_gateway::health::has_started;
+use serverv2_machine::{
+    LogTime, Machine, Records, ReportId, ReportsView, RoomId, RoomView, Seat, SeatView,
+};
+use serverv2_stores::reports::{Played, ReportBody, end_reason, watch};
+
+use super::{Refusal, Wanted};
+use crate::rest::App;
+
+/// The newest rooms.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Rooms {
+    /// Of how many.
+    pub total: usize,
+    pub rooms: Vec<RoomRow>,
+}
+
+/// A room.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RoomRow {
+    pub room_id: String,
+    /// `waiting` until both players are ready, then `active`, then `ended`.
+    pub state: String,
+    /// The node that proposes first.
+    pub home: u64,
+    pub(crate) pack: String,
+    pub inputs: usize,
+    pub started_at: String,
+    pub players: [Seated; 2],
+    pub end: Option<RoomEnd>,
+}
+
+/// Who sits there.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Seated {
+    pub player_id: String,
+    pub player_name: String,
+    /// `here`, `lost` while the battle waits for him, or `gone`.
+    pub state: String,
+    pub(crate) node: Option<u64>,
+    /// How long the battle still waits for him.
+    pub(crate) grace_ms: Option<u64>,
+}
+
+/// How it ended.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct RoomEnd {
+    /// Who won, by id; nobody in a draw.
+    pub winner: Option<String>,
+    /// `aborted`, or as in battle reports.
+    pub reason: String,
+}
+
+/// A room with its whole battle.
+#[derive(Debug, Serialize)]
+pub(crate) struct Room {
+    #[serde(flatten)]
+    pub(crate) row: RoomRow,
+    /// All messages, in order.
+    pub(crate) messages: Box<RawValue>,
+    /// The state now.
+    #[serde(rename = "stateNow")]
+    pub(crate) now: Box<RawValue>,
+}
+
+/// Reads the rooms, the newest first.
+pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
+    let live = match wanted.state.as_deref() {
+        None => None,
+        Some("live") => Some(true),
+        Some("ended") => Some(false),
+        Some(other) => {
+            let text = format!("{other:?} is no state of rooms: ask for live or ended");
+            return Err(super::invalid(text));
+        }
+    };
+    let rooms = app.cluster.read(|machine, records| {
+        let such = machine.rooms().filter(|room| live.is_none_or(|live| room.is_live() == live));
+        let mut found: Vec<_> = such.map(|room| (Reverse(room.setup.wall), room.id)).collect();
+        found.sort_unstable();
+        let rooms = found.iter().take(wanted.limit()).filter_map(|(_, id)| machine.room(*id));
+        Rooms {
+            total: found.len(),
+            rooms: rooms.map(|room| row(machine, records, &room)).collect(),
+        }
+    });
+    Ok(rooms.value)
+}
+
+/// Plays a room's battle again, as far as it is; the messages begin with the one of this number.
+pub(super) async fn whole(app: &App, id: &str, from: u64) -> Result<Room, Refusal> {
+    let unknown = || Refusal::unknown("ROOM_UNKNOWN", format!("there is no room {id}"));
+    let id: RoomId = id.parse().map_err(|_| unknown())?;
+    let found = app.cluster.read(|machine, records| {
+        let room = machine.room(id)?;
+        let (setup, inputs) = (Arc::clone(room.setup), room.inputs.to_vec());
+        let rule_set = room.terms.map(|terms| terms.rule_set.clone());
+        Some((row(machine, records, &room), Played { room: id, setup, rule_set, inputs }))
+    });
+    let (row, battle) = found.value.ok_or_else(unknown)?;
+    let ReportBody { messages, final_state } =
+        watch(&app.engines, battle, from).await.map_err(|error| {
+            Refusal::new("BATTLE_UNREADABLE", format!("the battle can't be shown: {error}"))
+        })?;
+    Ok(Room { row, messages, now: final_state })
+}
+
+pub(super) fn row(machine: &Machine, records: &dyn Records, room: &RoomView<'_>) -> RoomRow {
+    let state = match (room.is_live(), has_started(room)) {
+        (false, _) => "ended",
+        (true, true) => "active",
+        (true, false) => "waiting",
+    };
+    let end = room.end.map(|end| match end.result {
+        Some((outcome, _)) => {
+            // A battle without a report has no details.
+            let mut details = ReportsView::of(records).details(ReportId::of(room.id));
+            details.disconnected = outcome.is_disconnect(room.inputs);
+            details.reason.get_or_insert_with(|| "finished".into());
+            RoomEnd {
+                winner: outcome.winner.map(|seat| player(room, seat)),
+                reason: end_reason(outcome.reason, &details).into_owned(),
+            }
+        }
+        None => RoomEnd { winner: None, reason: "aborted".to_owned() },
+    });
+    RoomRow {
+        room_id: room.id.as_str().to_owned(),
+        state: state.to_owned(),
+        home: room.home.0,
+        pack: room.setup.pack.to_string(),
+        inputs: room.inputs.len(),
+        started_at: zulu(room.setup.wall),
+        players: Seat::BOTH.map(|seat| seated(machine, room, seat)),
+        end,
+    }
+}
+
+fn player(room: &RoomView<'_>, seat: Seat) -> String {
+    room.setup.players[seat.index()].player.as_str().to_owned()
+}
+
+fn seated(machine: &Machine, room: &RoomView<'_>, seat: Seat) -> Seated {
+    let SeatView { session, lost_until, gone, .. } = *room.seat(seat);
+    let left = |until: LogTime| until.ms_since(machine.log_time());
+    let state = match (gone, lost_until) {
+        (true, _) => "gone",
+        (false, Some(_)) => "lost",
+        (false, None) => "here",
+    };
+    Seated {
+        player_id: player(room, seat),
+        player_name: room.setup.players[seat.index()].name.to_string(),
+        state: state.to_owned(),
+        node: machine.session(session).map(|held| held.node.0),
+        grace_ms: lost_until.map(left),
+    }
+}

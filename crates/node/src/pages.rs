@@ -1,0 +1,6 @@
+//! Pages for browsers: the operator console, the play page and the workbench for rules authors.
+
+pub mod console;
+mod files;
+pub(crate) mod play;
+pub mod workbench;

@@ -1,0 +1,87 @@
+//! The files of the pages that this server has for browsers, as they stand in `web/`.
+//!
+//! They are a part of the binary. A debug build reads them from the sources, so that a page can be written without
+//! building anything.
+
+use std::borrow::Cow;
+
+use axum::body::Bytes;
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::http::header::{
+    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS,
+};
+use axum::response::{IntoResponse, Response};
+use rust_embed::RustEmbed;
+
+/// Nothing comes from another host, and nobody shows these pages inside of his own.
+const ONLY_FROM_HERE: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
+                              connect-src 'self' ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+/// They belong to the version that runs: browsers ask whether they are still the same.
+const ASK_AGAIN: &str = "no-cache";
+
+#[derive(RustEmbed)]
+#[folder = "../../web"]
+#[include = "*.html"]
+#[include = "*.css"]
+#[include = "*.js"]
+#[include = "*.svg"]
+#[exclude = "*node_modules/*"]
+struct Files;
+
+/// A file by its path below `web/`, as an answer.
+pub(crate) fn file(path: &str) -> Option<Response> {
+    // From the disk, a path could lead elsewhere.
+    if path.split('/').any(|part| part.is_empty() || part.starts_with('.')) {
+        return None;
+    }
+    let file = Files::get(path)?;
+    let bytes = match file.data {
+        Cow::Borrowed(bytes) => Bytes::from_static(bytes),
+        Cow::Owned(bytes) => bytes.into(),
+    };
+    let kind = match path.rsplit('.').next() {
+        Some("html") => "text/html; charset=utf-8",
+        Some("css") => "text/css; charset=utf-8",
+        Some("js") => "text/javascript; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "application/octet-stream",
+    };
+    let headers = [
+        (CONTENT_TYPE, kind),
+        (CONTENT_SECURITY_POLICY, ONLY_FROM_HERE),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        (CACHE_CONTROL, ASK_AGAIN),
+    ];
+    Some((headers, bytes).into_response())
+}
+
+/// `GET /web/…`: what pages share. Each page itself has its own place.
+pub(crate) async fn shared(Path(path): Path<String>) -> Response {
+    let is_page = ["play/", "console/", "rules/"].iter().any(|page| path.starts_with(page));
+    let found = file(&path).filter(|_| !is_page);
+    found.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pages_are_there_and_nothing_beside_them() {
+        for path in ["theme.css", "play/index.html", "console/index.html", "rules/index.html"] {
+            assert!(file(path).is_some(), "{path}");
+        }
+        for path in [
+            "",
+            "/theme.css",
+            "../Cargo.toml",
+            "play/../theme.css",
+            "client/package.json",
+            "play",
+            "play/",
+        ] {
+            assert!(file(path).is_none(), "{path}");
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! `/api/v1/cluster`: what admins tell the sockets of all nodes, and how many there are. Additions of ours.
+
+use std::sync::Arc;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use serverv2_battle::schema::NanoIdText;
+use serverv2_gateway::announce::{Announcement, DATA_BYTES_MAX, Heard, NotSent, To};
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::App;
+use super::error::{ApiError, ErrorBody, Success};
+use super::sessions::only_admins;
+use super::{answers, body};
+
+/// The whole body of an announcement, bytes.
+const FORM_BYTES_MAX: usize = DATA_BYTES_MAX;
+
+/// The routes.
+pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::default()
+        .routes(routes!(announce))
+        .routes(routes!(disconnect))
+        .routes(routes!(sockets))
+}
+
+/// An event, and who gets it.
+#[derive(Deserialize, ToSchema)]
+struct AnnounceForm {
+    to: To,
+    /// One of `ANNOUNCE_EVENTS`.
+    event: String,
+    /// Its one argument; null if it is missing.
+    #[serde(default)]
+    #[schema(value_type = Option<Object>, required = false)]
+    data: serde_json::Value,
+}
+
+/// How many nodes have heard.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Heard)]
+struct Reached {
+    /// Nodes that have heard, this one among them.
+    nodes_reached: usize,
+    /// Nodes that count.
+    nodes: usize,
+}
+
+impl Reached {
+    fn answer(message: &'static str, heard: Result<Heard, NotSent>) -> Result<Response, ApiError> {
+        match heard {
+            Ok(Heard { nodes, of }) => {
+                Ok(Success::answer(Some(message), Self { nodes_reached: nodes, nodes: of }))
+            }
+            Err(NotSent::Busy) => Err(ApiError::unavailable()),
+            Err(NotSent::TooLarge) => Err(ApiError::too_large()),
+        }
+    }
+}
+
+/// Announce an event to players.
+///
+/// For admins. Emits a Socket.IO event to everybody, to all sockets of a player or to the two players of a room, whichever
+/// node they are connected to. An announcement that is lost on its way to a node is not sent again.
+#[utoipa::path(
+    post, path = "/api/v1/cluster/announce", operation_id = "announce", tag = "Operation",
+    request_body = AnnounceForm,
+    responses(
+        (status = 200, description = "Emitted, by as many nodes as the answer says.", body = Success<Reached>),
+        (
+            status = 400, body = ErrorBody<'static>,
+            description = "`VALIDATION_ERROR`: a field is missing or wrong. `MALFORMED_BODY`: the body can't be read."
+        ),
+        (
+            status = 403, body = ErrorBody<'static>,
+            description = "`ADMIN_REQUIRED`: the caller is no admin. \
+                `EVENT_NOT_ALLOWED`: the event is not among `ANNOUNCE_EVENTS`."
+        ),
+        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
+        answers::NoToken, answers::BodyRefused, answers::Unsure,
+    ),
+    security(("bearer" = [])),
+)]
+async fn announce(
+    State(app): State<Arc<App>>,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    only_admins(&app, &headers).await?;
+    let AnnounceForm { to, event, data } = body::json(&app, request, FORM_BYTES_MAX).await?;
+    if !app.settings.announce.events.contains(&event) {
+        return Err(ApiError::new(StatusCode::FORBIDDEN, "不允许广播该事件", "EVENT_NOT_ALLOWED"));
+    }
+    Reached::answer("广播已发送", app.announcer.announce(Announcement { to, event, data }).await)
+}
+
+/// The player to disconnect.
+#[derive(Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct DisconnectForm {
+    #[schema(value_type = NanoIdText)]
+    player_id: serverv2_machine::PlayerId,
+}
+
+/// Disconnect a player.
+///
+/// For admins. All sockets of the player are told to leave, whichever node they are connected to, and their clients don't
+/// reconnect by themselves. The player's tokens stay valid.
+#[utoipa::path(
+    post, path = "/api/v1/cluster/disconnect", operation_id = "disconnect_player", tag = "Operation",
+    request_body = DisconnectForm,
+    responses(
+        (status = 200, description = "Disconnected, by as many nodes as the answer says.", body = Success<Reached>),
+        (
+            status = 400, body = ErrorBody<'static>,
+            description = "`VALIDATION_ERROR`: a field is missing or wrong. `MALFORMED_BODY`: the body can't be read."
+        ),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
+        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
+        answers::NoToken, answers::BodyRefused, answers::Unsure,
+    ),
+    security(("bearer" = [])),
+)]
+async fn disconnect(
+    State(app): State<Arc<App>>,
+    headers: HeaderMap,
+    request: Request,
+) -> Result<Response, ApiError> {
+    only_admins(&app, &headers).await?;
+    let DisconnectForm { player_id } = body::json(&app, request, FORM_BYTES_MAX).await?;
+    Reached::answer("已断开该玩家的连接", app.announcer.disconnect(player_id).await)
+}
+
+/// Sockets of the whole cluster.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SocketCounts)]
+struct Counted {
+    /// Sockets of all nodes that have answered.
+    total: usize,
+    /// Whether all nodes have answered.
+    complete: bool,
+    nodes: Vec<NodeSockets>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct NodeSockets {
+    node_id: u64,
+    /// Null if the node has not answered in time.
+    #[schema(required = true)]
+    sockets: Option<usize>,
+}
+
+/// Count the open sockets of each node.
+///
+/// For admins.
+#[utoipa::path(
+    get, path = "/api/v1/cluster/sockets", operation_id = "count_sockets", tag = "Operation",
+    responses(
+        (status = 200, description = "The counts, by node and in all.", body = Success<Counted>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
+        (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
+        answers::NoToken, answers::Unsure,
+    ),
+    security(("bearer" = [])),
+)]
+async fn sockets(State(app): State<Arc<App>>, headers: HeaderMap) -> Result<Response, ApiError> {
+    only_admins(&app, &headers).await?;
+    let counts = app.announcer.sockets().await;
+    let counted = Counted {
+        total: counts.iter().filter_map(|(_, sockets)| *sockets).sum(),
+        complete: counts.iter().all(|(_, sockets)| sockets.is_some()),
+        nodes: counts
+            .into_iter()
+            .map(|(node, sockets)| NodeSockets { node_id: node.0, sockets })
+            .collect(),
+    };
+    Ok(Success::answer(Some("获取连接统计成功"), counted))
+}

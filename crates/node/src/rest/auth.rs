@@ -1,0 +1,270 @@
+//! `/api/v1/auth`: guest accounts and their names (contract 1.6).
+
+use std::sync::Arc;
+use std::time::SystemTime;
+
+use axum::extract::{Path, Request, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use rand::TryRngCore;
+use rand::rngs::OsRng;
+use serde::Serialize;
+use serverv2_base::system::random::base36;
+use serverv2_base::text::time;
+use serverv2_gateway::net::client;
+use serverv2_machine::limits::ADDRESS_LEN_MAX;
+use serverv2_machine::{CreatePlayer, KeyScope, NanoId, PlayerId, RenamePlayer};
+use serverv2_raft::seldom;
+use utoipa::ToSchema;
+
+use super::App;
+use super::body::{self, Fields};
+use super::error::{ApiError, ErrorBody, Success};
+use super::tokens::AuthResult;
+use super::{answers, guard, idempotency};
+
+const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
+const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
+
+/// Longest name a player may choose, in UTF-16 units as its clients count.
+pub const CHOSEN_NAME_UNITS_MAX: usize = 30;
+
+/// A new guest account.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct Guest<'a> {
+    player_id: &'a str,
+    player_name: &'a str,
+    is_guest: bool,
+    message: &'a str,
+    /// Tokens, where the operator wants them of guests, too.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    auth: Option<AuthResult>,
+}
+
+/// Make a guest account.
+///
+/// Whoever knows a guest's id can act as that guest, so keep it. Where the operator wants tokens of guests, too, they
+/// come with the answer, as `auth`.
+#[utoipa::path(
+    post, path = "/api/v1/auth/create-guest", tag = "Players",
+    params(idempotency::Key),
+    responses(
+        (status = 200, description = "The new account: its id and its name.", body = Success<Guest<'static>>),
+        (
+            status = 400, body = ErrorBody<'static>,
+            description = "The header or the body can't be read: `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`."
+        ),
+        (
+            status = 500, body = ErrorBody<'static>,
+            description = "`CREATE_GUEST_ERROR`: no account was made; the server's log says why."
+        ),
+        (
+            status = 507, body = ErrorBody<'static>,
+            description = "`PLAYERS_FULL`: the cluster can't keep another account."
+        ),
+        answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
+    ),
+    security(()),
+)]
+pub(super) async fn create_guest(
+    State(app): State<Arc<App>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (parts, body) = request.into_parts();
+    let key = idempotency::key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
+    // No field is wanted, but a malformed body is refused on every route.
+    body::fields(&app, Request::from_parts(parts, body), &[]).await?;
+    let guest = CreatePlayer { player: new_player_id()?, name: guest_name(SystemTime::now()) };
+    // With a key that was used before, this is the account of the first time.
+    let (player, auth) = if app.settings.auth.guests_need_tokens {
+        let lifetimes = app.settings.auth.lifetimes();
+        let made = app.records.create_guest_with_tokens(guest, lifetimes, key).await;
+        let issued = made.map_err(|error| ApiError::proposal(error, CREATE_FAILED))?;
+        let auth = AuthResult::of(&app, &issued);
+        (issued.player, Some(auth))
+    } else {
+        let made = app.records.create_guest(guest, key).await;
+        (made.map_err(|error| ApiError::proposal(error, CREATE_FAILED))?, None)
+    };
+    let message = match auth {
+        None => "游客模式无需认证，可直接使用所有功能",
+        Some(_) => "游客需要使用访问令牌",
+    };
+    let guest = Guest {
+        player_id: player.id.as_str(),
+        player_name: &player.name,
+        is_guest: true,
+        message,
+        auth,
+    };
+    Ok(Success::answer(Some("游客创建成功"), guest))
+}
+
+/// A player as everybody may see it.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = CheckedPlayer)]
+struct Checked<'a> {
+    player_id: &'a str,
+    player_name: &'a str,
+    is_registered: bool,
+    requires_auth: bool,
+    /// The address of a registered player; null for a guest.
+    #[schema(required = true)]
+    email: Option<&'a str>,
+    created_at: String,
+}
+
+/// Look a player up before logging in.
+///
+/// Clients ask this at each start, to know whether their player still exists and whether they need its access token.
+#[utoipa::path(
+    get, path = "/api/v1/auth/check-player/{playerId}", tag = "Players",
+    params(answers::PlayerInPath),
+    responses(
+        (status = 200, description = "The account, and whether acting as it needs a token.", body = Success<Checked<'static>>),
+        (status = 400, description = "The id in the path is not UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (
+            status = 500, body = ErrorBody<'static>,
+            description = "`CHECK_PLAYER_ERROR`: the account could not be looked up."
+        ),
+        answers::Limited, answers::Unsure,
+    ),
+    security(()),
+)]
+pub(super) async fn check_player(
+    State(app): State<Arc<App>>,
+    Path(id): Path<String>,
+) -> Result<Response, ApiError> {
+    let player = guard::player(&app, &id).await?;
+    let checked = Checked {
+        player_id: player.id.as_str(),
+        player_name: &player.name,
+        is_registered: player.is_registered(),
+        requires_auth: player.is_registered(),
+        email: player.email.as_deref(),
+        created_at: time::with_offset(player.created),
+    };
+    Ok(Success::answer(None, checked))
+}
+
+/// A player's new name.
+#[derive(ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[expect(dead_code, reason = "a form, read by hand")]
+struct RenameForm {
+    #[schema(min_length = 1)]
+    player_id: String,
+    /// 1 to 30 characters, as UTF-16 counts them.
+    #[schema(min_length = 1, max_length = 30)]
+    name: String,
+}
+
+/// What a player is called now.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = RenamedPlayer)]
+struct Renamed<'a> {
+    player_id: &'a str,
+    player_name: &'a str,
+}
+
+/// Rename a player.
+///
+/// A guest needs no token unless the operator wants one; a registered player must show its own.
+#[utoipa::path(
+    put, path = "/api/v1/auth/update-player-name", tag = "Players",
+    params(idempotency::Key),
+    request_body(content((RenameForm = "application/json"), (RenameForm = "application/x-www-form-urlencoded"))),
+    responses(
+        (status = 200, description = "The player with its new name.", body = Success<Renamed<'static>>),
+        (
+            status = 400, body = ErrorBody<'static>,
+            description = "`PLAYER_ID_MISSING`: the body names no player. `VALIDATION_ERROR`: the name is missing, empty \
+                or too long. `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: the header or the body can't be read."
+        ),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (
+            status = 500, body = ErrorBody<'static>,
+            description = "`UPDATE_NAME_ERROR`: the name stays as it was. \
+                `CHECK_PLAYER_ERROR`: the player could not be looked up."
+        ),
+        answers::NotThePlayer, answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
+    ),
+    security((), ("bearer" = [])),
+)]
+pub(super) async fn update_player_name(
+    State(app): State<Arc<App>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (headers, uri) = (request.headers().clone(), request.uri().clone());
+    let body = body::fields(&app, request, &["playerId", "name"]).await?;
+    let player = guard::smart(&app, &headers, &uri, &body).await?;
+    let name = wanted_name(&body)?;
+    let key = idempotency::key(&headers, KeyScope::Player(player.id))?;
+    let keyed = key.is_some();
+    let renamed = app
+        .records
+        .rename(RenamePlayer { player: player.id, name: name.clone() }, key)
+        .await
+        .map_err(|error| ApiError::proposal(error, UPDATE_FAILED))?;
+    // The answer to another name that was wanted under this key.
+    if keyed && renamed.name != name {
+        return Err(idempotency::reused());
+    }
+    let data = Renamed { player_id: renamed.id.as_str(), player_name: &renamed.name };
+    Ok(Success::answer(Some("玩家名称更新成功"), data))
+}
+
+/// Checks the body field by field, in the contract's order.
+fn wanted_name(body: &Fields) -> Result<Arc<str>, ApiError> {
+    body.text("playerId", "玩家ID不能为空")?;
+    let name = body.text("name", "玩家名称不能为空")?;
+    if name.encode_utf16().count() > CHOSEN_NAME_UNITS_MAX {
+        return Err(ApiError::validation("名称长度不能超过30个字符"));
+    }
+    Ok(name.into())
+}
+
+/// Ids are all that protects a guest's account: they come from the system's randomness.
+fn new_player_id() -> Result<PlayerId, ApiError> {
+    let mut bytes = [0; 32];
+    OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
+        seldom!(error, error; %error, "the system gives no randomness");
+        ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, CREATE_FAILED.0, CREATE_FAILED.1)
+    })?;
+    Ok(PlayerId(NanoId::from_entropy(&bytes)))
+}
+
+/// `游客-` and the milliseconds since 1970 in base 36.
+fn guest_name(now: SystemTime) -> Arc<str> {
+    format!("游客-{}", base36(time::wall(now).0)).into()
+}
+
+/// The client's address as the scope of its keys.
+fn address(app: &App, parts: &axum::http::request::Parts) -> Arc<str> {
+    let address = client::address(parts, &app.settings.auth.trusted_proxies);
+    let address = address.map(|address| address.to_string());
+    let mut address = address.unwrap_or_else(|| "unknown".into());
+    address.truncate(ADDRESS_LEN_MAX);
+    address.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::{Duration, UNIX_EPOCH};
+
+    use super::*;
+
+    #[test]
+    fn a_guest_is_named_after_the_moment_in_base_36() {
+        for (ms, name) in
+            [(0, "游客-0"), (35, "游客-z"), (36, "游客-10"), (1_750_406_400_000, "游客-mc4iry80")]
+        {
+            assert_eq!(&*guest_name(UNIX_EPOCH + Duration::from_millis(ms)), name);
+        }
+    }
+}

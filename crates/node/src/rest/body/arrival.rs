@@ -1,0 +1,193 @@
+//! How a body comes in: bytes of a kind, unpacked, with the charset that they are in.
+//!
+//! Bodies being read share one budget; beyond it the answer is a 503 that invites to come back.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::header::{CONTENT_LENGTH, CONTENT_TYPE};
+use axum::http::{HeaderMap, StatusCode};
+use http_body_util::BodyExt;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::task::spawn_blocking;
+use tokio::time::timeout;
+
+use super::charset::Charset;
+use super::coding::Coding;
+use super::{ApiError, malformed};
+use crate::rest::App;
+
+/// Memory for all bodies that are being read at once, beyond what each may have anyway.
+pub const BODIES_KIB_MAX: usize = 128 * 1024;
+/// What each body may have anyway: more than any client of ours sends, so that a few senders of huge
+/// bodies can't keep the others out.
+const FREE_BYTES: usize = 4 * 1024;
+/// Time for a whole body to arrive.
+pub const BODY_PATIENCE: Duration = Duration::from_secs(30);
+/// Bodies that are unpacked at once, each with a window of up to 16 MiB beside it. The others wait.
+const UNPACKED_AT_ONCE: usize = 2;
+
+/// What is left for bodies that are being read.
+pub struct BodyBudget {
+    kib: Arc<Semaphore>,
+    unpacking: Arc<Semaphore>,
+}
+
+impl Default for BodyBudget {
+    fn default() -> Self {
+        let kib = Arc::new(Semaphore::new(BODIES_KIB_MAX));
+        Self { kib, unpacking: Arc::new(Semaphore::new(UNPACKED_AT_ONCE)) }
+    }
+}
+
+/// Memory of one body.
+struct Room {
+    budget: Arc<Semaphore>,
+    permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Room {
+    /// Makes room for so many bytes in all; what it had already is kept.
+    fn grow(&mut self, bytes: usize) -> Result<(), ApiError> {
+        let wanted_kib = bytes.saturating_sub(FREE_BYTES).div_ceil(1024);
+        let had_kib = self.permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
+        let Some(more) = wanted_kib.checked_sub(had_kib).filter(|more| *more > 0) else {
+            return Ok(());
+        };
+        let more = u32::try_from(more).unwrap_or(u32::MAX);
+        let permit = self.budget.clone().try_acquire_many_owned(more);
+        let permit = permit.map_err(|_| ApiError::unavailable())?;
+        match &mut self.permit {
+            Some(room) => room.merge(permit),
+            None => self.permit = Some(permit),
+        }
+        Ok(())
+    }
+}
+
+/// What a body is.
+pub(super) enum Kind {
+    Json,
+    Form,
+    Other,
+}
+
+impl Kind {
+    fn of(headers: &HeaderMap) -> Self {
+        let essence = headers
+            .get(CONTENT_TYPE)
+            .and_then(|value| value.to_str().ok())
+            .map(|value| value.split(';').next().unwrap_or_default().trim().to_ascii_lowercase());
+        match essence.as_deref() {
+            Some("application/json") => Self::Json,
+            Some("application/x-www-form-urlencoded") => Self::Form,
+            _ => Self::Other,
+        }
+    }
+}
+
+/// A body that has arrived, without its byte order mark.
+pub(super) struct Arrival {
+    pub(super) kind: Kind,
+    pub(super) charset: Charset,
+    /// None if it is of no kind that is read.
+    pub(super) bytes: Vec<u8>,
+    /// Given back when the body has been dealt with.
+    _room: Room,
+}
+
+/// The whole body, whatever it is packed in.
+pub(super) async fn read(app: &App, request: Request) -> Result<Arrival, ApiError> {
+    let (parts, body) = request.into_parts();
+    let kind = Kind::of(&parts.headers);
+    let mut room = Room { budget: app.bodies.kib.clone(), permit: None };
+    if matches!(kind, Kind::Other) {
+        let charset = Charset::Known(encoding_rs::UTF_8);
+        return Ok(Arrival { kind, charset, bytes: Vec::new(), _room: room });
+    }
+    let coding = Coding::of(&parts.headers)?;
+    let arriving = async {
+        let bytes = collect(app, &parts.headers, body, &mut room).await?;
+        match coding {
+            Some(coding) if !bytes.is_empty() => unpack(app, coding, bytes, room).await,
+            _ => Ok((bytes, room)),
+        }
+    };
+    let late = |_| ApiError::new(StatusCode::REQUEST_TIMEOUT, "请求体接收超时", "BODY_TIMEOUT");
+    let (mut bytes, mut room) = timeout(BODY_PATIENCE, arriving).await.map_err(late)??;
+    let (charset, mark) = Charset::of(&parts.headers, &bytes)?;
+    bytes.drain(..mark);
+    // Its text beside it may be three times as long.
+    if !charset.is_utf_8() {
+        room.grow(4 * bytes.len())?;
+    }
+    Ok(Arrival { kind, charset, bytes, _room: room })
+}
+
+/// The whole body, never more than the limit, paid for chunk by chunk.
+async fn collect(
+    app: &App,
+    headers: &HeaderMap,
+    mut body: Body,
+    room: &mut Room,
+) -> Result<Vec<u8>, ApiError> {
+    let max = app.settings.body_bytes_max;
+    let announced = headers
+        .get(CONTENT_LENGTH)
+        .and_then(|value| value.to_str().ok())
+        .and_then(|value| value.parse::<u64>().ok());
+    if announced.is_some_and(|length| length > max as u64) {
+        return Err(ApiError::too_large());
+    }
+    let mut bytes = Vec::new();
+    while let Some(frame) = body.frame().await {
+        // The client is gone or breaks the protocol; whoever is still there gets this.
+        let frame = frame.map_err(|_| malformed())?;
+        let Ok(chunk) = frame.into_data() else { continue };
+        if bytes.len() + chunk.len() > max {
+            return Err(ApiError::too_large());
+        }
+        room.grow(bytes.len() + chunk.len())?;
+        bytes.extend_from_slice(&chunk);
+    }
+    Ok(bytes)
+}
+
+/// Beside the threads that serve: a large body takes a while.
+async fn unpack(
+    app: &App,
+    coding: Coding,
+    packed: Vec<u8>,
+    mut room: Room,
+) -> Result<(Vec<u8>, Room), ApiError> {
+    let max = app.settings.body_bytes_max;
+    let turn = app.bodies.unpacking.clone().acquire_owned().await;
+    let unpacking = spawn_blocking(move || {
+        let _turn = turn;
+        let bytes = coding.unpack(&packed, max, |bytes| room.grow(packed.len() + bytes))?;
+        Ok((bytes, room))
+    });
+    unpacking.await.unwrap_or_else(|_| Err(malformed()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_bodies_share_one_budget_and_small_ones_are_always_read() {
+        let BodyBudget { kib: budget, .. } = BodyBudget::default();
+        let room = || Room { budget: budget.clone(), permit: None };
+        let (mut large, mut small) = (room(), room());
+        for kib in [1, 4, 5, 100_000, BODIES_KIB_MAX + 4] {
+            assert!(large.grow(kib * 1024).is_ok());
+        }
+        assert_eq!(budget.available_permits(), 0);
+        assert!(small.grow(FREE_BYTES).is_ok());
+        assert!(small.grow(FREE_BYTES + 1).is_err());
+        drop(large);
+        assert!(small.grow(FREE_BYTES + 1).is_ok());
+    }
+}

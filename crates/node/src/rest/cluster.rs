@@ -1,0 +1,115 @@
+//! `/cluster/status` (contract 1.3): what the cluster counts, and how this node stands in it.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::Response;
+use serde::Serialize;
+use serverv2_gateway::health::Stats;
+use utoipa::ToSchema;
+
+use super::App;
+use super::answers;
+use super::error::json;
+
+/// Counts of the cluster, and how this node stands in it.
+#[derive(ToSchema)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes the two answers")]
+enum ClusterStatus {
+    On(Box<Enabled<'static>>),
+    Off(Disabled),
+}
+
+/// The answer in cluster mode.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = ClusterEnabled)]
+struct Enabled<'a> {
+    #[schema(schema_with = answers::always_true)]
+    enabled: bool,
+    instance_id: &'a str,
+    stats: Stats,
+    cluster_name: &'a str,
+    raft: RaftStatus,
+}
+
+/// The answer outside of cluster mode.
+#[derive(Serialize, ToSchema)]
+#[schema(as = ClusterDisabled)]
+struct Disabled {
+    #[schema(schema_with = answers::always_false)]
+    enabled: bool,
+    message: &'static str,
+}
+
+/// Count nodes, players, rooms and the queue of the whole cluster.
+///
+/// Also says how this node stands in its Raft group. The numbers are at most 0.2 seconds old.
+#[utoipa::path(
+    get, path = "/cluster/status", operation_id = "cluster_status", tag = "Operation",
+    responses(
+        (status = 200, description = "The counts; outside of cluster mode only a note that it is off.", body = ClusterStatus),
+        answers::Starting,
+    ),
+    security(()),
+)]
+pub(super) async fn status(State(app): State<Arc<App>>) -> Response {
+    let settings = &app.settings;
+    if !settings.cluster_enabled {
+        let off = Disabled { enabled: false, message: "Cluster mode is disabled" };
+        return json(StatusCode::OK, &off);
+    }
+    let on = Enabled {
+        enabled: true,
+        instance_id: &settings.instance_id,
+        stats: app.stats.now(&app.cluster),
+        cluster_name: &settings.cluster_name,
+        raft: RaftStatus::of(&app),
+    };
+    json(StatusCode::OK, &on)
+}
+
+/// How this node stands in its Raft group.
+// An addition of ours that older clients ignore.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct RaftStatus {
+    /// Whether this node can serve.
+    pub(super) ready: bool,
+    node_id: u64,
+    #[schema(required = true)]
+    leader: Option<u64>,
+    term: u64,
+    vote: VoteStatus,
+    committed_index: u64,
+    applied_index: u64,
+    snapshot_index: u64,
+    members: Vec<u64>,
+}
+
+/// The last vote that this node has on its disk.
+#[derive(Serialize, ToSchema)]
+struct VoteStatus {
+    term: u64,
+    node: u64,
+}
+
+impl RaftStatus {
+    /// As this node knows it now.
+    pub(super) fn of(app: &App) -> Self {
+        let status = app.cluster.status();
+        Self {
+            ready: status.ready,
+            node_id: app.settings.node_id,
+            leader: status.leader.map(|node| node.0),
+            term: status.term,
+            vote: VoteStatus { term: status.vote.term, node: status.vote.node.0 },
+            committed_index: status.committed,
+            applied_index: status.applied,
+            snapshot_index: status.snapshot,
+            members: status.members.iter().map(|node| node.0).collect(),
+        }
+    }
+}

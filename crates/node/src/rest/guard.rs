@@ -1,0 +1,248 @@
+//! The guards of contract 1.4: who may act as whom, and the exact words for who may not.
+//!
+//! A guest is known by his id unless the settings want a token of him too; a registered player is known by
+//! a token. Where this node can't be sure that a token still counts, it says so (503). Who is banned may look at his own data and
+//! go, and nothing else.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::extract::{Query, Request, State};
+use axum::http::header::AUTHORIZATION;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use serverv2_base::system::random;
+use serverv2_gateway::auth::access::{self, Refused};
+use serverv2_gateway::auth::bans;
+use serverv2_gateway::net::client;
+use serverv2_gateway::sockets::gates::Who;
+use serverv2_machine::{Player, PlayerId};
+use serverv2_stores::credentials::Claims;
+
+use super::body::{Fields, Given};
+use super::error::ApiError;
+use super::{App, shares};
+
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct IdInQuery {
+    player_id: Option<String>,
+}
+
+/// Guard *smart*: the player acted upon, if the caller may act as it.
+pub(super) async fn smart(
+    app: &App,
+    headers: &HeaderMap,
+    uri: &Uri,
+    body: &Fields,
+) -> Result<Player, ApiError> {
+    himself(app, headers, &named_player(uri, body)?).await
+}
+
+/// The same for a route that names the player in its path.
+pub(super) async fn himself(app: &App, headers: &HeaderMap, id: &str) -> Result<Player, ApiError> {
+    let player = player(app, id).await?;
+    if player.is_registered() || app.settings.auth.guests_need_tokens {
+        holder(app, headers, &player).await?;
+    }
+    may_ask(app, player.id)?;
+    Ok(player)
+}
+
+/// The player himself, banned or not, for what is only his. Without a token a guest is known by where he is connected from:
+/// his opponents learn his id.
+pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
+    let player = player(app, id).await?;
+    let trusted = &app.settings.auth.trusted_proxies;
+    let is_known = !player.is_registered()
+        && !app.settings.auth.guests_need_tokens
+        && bearer(&parts.headers).is_none();
+    if !is_known {
+        holder(app, &parts.headers, &player).await?;
+    } else if !is_connected_from(app, player.id, client::address(parts, trusted)) {
+        let text = "请先在同一网络下连接游戏，或提供访问令牌";
+        return Err(ApiError::new(StatusCode::UNAUTHORIZED, text, "NOT_CONNECTED_FROM_HERE"));
+    }
+    Ok(player)
+}
+
+fn is_connected_from(app: &App, player: PlayerId, address: Option<IpAddr>) -> bool {
+    let Some(address) = address.map(|address| address.to_string()) else { return false };
+    let is_there = app.cluster.read(|machine, _| {
+        machine.sessions_of(player).any(|(_, session)| *session.address == *address)
+    });
+    is_there.value
+}
+
+/// The caller's token must be this player's.
+async fn holder(app: &App, headers: &HeaderMap, player: &Player) -> Result<(), ApiError> {
+    let text = bearer(headers).ok_or_else(token_required)?;
+    if accepted(app, text).await?.player == player.id {
+        return Ok(());
+    }
+    Err(ApiError::new(
+        StatusCode::FORBIDDEN,
+        "令牌与请求的玩家ID不匹配",
+        "PLAYER_ID_TOKEN_MISMATCH",
+    ))
+}
+
+/// A player who is known now must not be banned, nor ask too much: by REST and by all his sockets together.
+fn may_ask(app: &App, player: PlayerId) -> Result<(), ApiError> {
+    shares::count(app, Who::Player(player))?;
+    bans::find(&app.cluster, Some(player), None).map_or(Ok(()), |ban| Err(ApiError::banned(&ban)))
+}
+
+/// Answers nobody who comes from a banned network, or from where too much comes.
+pub(super) async fn guard_address(
+    State(app): State<Arc<App>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    if !request.uri().path().starts_with("/api/") {
+        return next.run(request).await;
+    }
+    let (parts, body) = request.into_parts();
+    let address = client::address(&parts, &app.settings.auth.trusted_proxies);
+    if let Some(Err(too_many)) = address.map(|address| shares::count(&app, Who::Address(address))) {
+        return too_many.into_response();
+    }
+    match address.and_then(|address| bans::find(&app.cluster, None, Some(address))) {
+        Some(ban) => ApiError::banned(&ban).into_response(),
+        None => next.run(Request::from_parts(parts, body)).await,
+    }
+}
+
+/// Guard *registered*, after *smart*: a registered player has shown his token there.
+pub(super) fn registered(player: &Player) -> Result<(), ApiError> {
+    if player.is_registered() {
+        return Ok(());
+    }
+    Err(ApiError::new(StatusCode::FORBIDDEN, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED"))
+}
+
+/// Guards *token* and *session token*: what the caller's token says, if it counts.
+pub(super) async fn token(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
+    let claims = token_of_anybody(app, headers).await?;
+    may_ask(app, claims.player)?;
+    Ok(claims)
+}
+
+/// The same, whether he is banned or not: he may give his tokens up.
+pub(super) async fn token_of_anybody(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
+    accepted(app, bearer(headers).ok_or_else(token_missing)?).await
+}
+
+/// What the caller's token says, whether it is revoked or not.
+pub(super) fn signed(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
+    let text = bearer(headers).ok_or_else(token_missing)?;
+    app.tokens.access(text, random::wall_ms()).map_err(|_| token_invalid())
+}
+
+async fn accepted(app: &App, text: &str) -> Result<Claims, ApiError> {
+    let blacklist = app.blacklist.as_deref();
+    let accepted = access::accept_shared(&app.tokens, &app.cluster, blacklist, text).await;
+    accepted.map_err(|refused| match refused {
+        Refused::Invalid | Refused::Revoked => token_invalid(),
+        Refused::Unsure => ApiError::unavailable(),
+    })
+}
+
+/// Looks again just before an answer goes out to a caller with a token: this process may have been
+/// paused since the guard let him in, and the token revoked meanwhile.
+pub(super) async fn look_again(
+    State(app): State<Arc<App>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let is_api = request.uri().path().starts_with("/api/");
+    let shown = request.headers().get(AUTHORIZATION).filter(|_| is_api).cloned();
+    let response = next.run(request).await;
+    if let Some(shown) = shown
+        && response.status().is_success()
+        && !access::is_sure(&app.cluster)
+        && !counts_after_all(&app, shown).await
+    {
+        return ApiError::unavailable().into_response();
+    }
+    response
+}
+
+/// Whether this node is sure again in a moment, and has learnt nothing against the token by then.
+async fn counts_after_all(app: &App, shown: HeaderValue) -> bool {
+    let claims = signed(app, &HeaderMap::from_iter([(AUTHORIZATION, shown)]));
+    app.cluster.becomes_sure().await
+        && claims.ok().is_none_or(|claims| access::still_counts(&app.cluster, claims.token).is_ok())
+}
+
+/// A registered player must show a token.
+pub(super) fn token_required() -> ApiError {
+    ApiError::new(
+        StatusCode::UNAUTHORIZED,
+        "注册用户需要提供访问令牌",
+        "TOKEN_REQUIRED_FOR_REGISTERED_USER",
+    )
+}
+
+fn token_missing() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "访问令牌缺失", "TOKEN_MISSING")
+}
+
+fn token_invalid() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "访问令牌无效或已过期", "TOKEN_INVALID")
+}
+
+/// The account under this text, if it is an id and there is one.
+pub(super) async fn player(app: &App, id: &str) -> Result<Player, ApiError> {
+    let id: PlayerId = id.parse().map_err(|_| ApiError::player_unknown())?;
+    let found = app.records.player(id).await.map_err(|error| ApiError::looking(&error))?;
+    found.ok_or_else(ApiError::player_unknown)
+}
+
+/// From the body, else from the query; what JavaScript takes for false counts as not given.
+pub(super) fn named_player(uri: &Uri, body: &Fields) -> Result<String, ApiError> {
+    match body.get("playerId") {
+        Given::Text(id) if !id.is_empty() => return Ok(id.clone()),
+        Given::Other(_, true) => return Err(ApiError::player_unknown()),
+        Given::Text(_) | Given::Other(_, false) | Given::Absent => {}
+    }
+    Query::<IdInQuery>::try_from_uri(uri)
+        .ok()
+        .and_then(|Query(query)| query.player_id)
+        .filter(|id| !id.is_empty())
+        .ok_or_else(|| ApiError::new(StatusCode::BAD_REQUEST, "缺少玩家ID", "PLAYER_ID_MISSING"))
+}
+
+/// Whatever follows the first space, as the existing server takes it.
+fn bearer(headers: &HeaderMap) -> Option<&str> {
+    let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
+    value.split(' ').nth(1).filter(|token| !token.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::http::HeaderValue;
+
+    use super::*;
+
+    #[test]
+    fn a_token_is_what_follows_the_first_space() {
+        for (header, token) in [
+            ("Bearer x.y.z", Some("x.y.z")),
+            ("whatever x.y.z", Some("x.y.z")),
+            ("Bearer x y", Some("x")),
+            ("Bearer", None),
+            ("Bearer ", None),
+            ("Bearer  x", None),
+            ("x.y.z", None),
+        ] {
+            let mut headers = HeaderMap::new();
+            headers.insert(AUTHORIZATION, HeaderValue::from_static(header));
+            assert_eq!(bearer(&headers), token, "{header}");
+        }
+        assert_eq!(bearer(&HeaderMap::new()), None);
+    }
+}

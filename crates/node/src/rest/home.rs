@@ -1,0 +1,132 @@
+//! `GET /`: a page for people that says what this is and where its other pages are. Programs are told that there is no
+//! such route, as at the existing server.
+//!
+//! Links are relative, so that they lead on where a proxy serves all of this below a path. `/battle` without a slash at
+//! its end needs more: proxies that take it for `/battle/` tell the path in `X-Forwarded-Prefix`.
+
+use std::sync::LazyLock;
+
+use axum::http::header::{ACCEPT, CONTENT_SECURITY_POLICY, VARY};
+use axum::http::{HeaderMap, Method, StatusCode, Uri};
+use axum::response::{Html, IntoResponse, Response};
+use serverv2_config::PageSettings;
+
+use super::error::ApiError;
+
+static PAGE: LazyLock<String> =
+    LazyLock::new(|| include_str!("home.html").replace("{version}", env!("CARGO_PKG_VERSION")));
+/// It has its own styles, and asks nobody for anything.
+const NOTHING_ELSE: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; \
+                            base-uri 'self'; form-action 'none'; frame-ancestors 'none'";
+const PREFIX: &str = "x-forwarded-prefix";
+
+/// `GET /`.
+pub(super) async fn page(
+    pages: &PageSettings,
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Response {
+    let mut answer = match accepts(&headers, "text/html") {
+        true => {
+            let page = PAGE.replace("{base}", &base(&headers)).replace("{pages}", &links(pages));
+            ([(CONTENT_SECURITY_POLICY, NOTHING_ELSE)], Html(page)).into_response()
+        }
+        false => unknown(method, uri, headers).await,
+    };
+    answer.headers_mut().append(VARY, ACCEPT.into());
+    answer
+}
+
+/// The pages that are not everywhere.
+fn links(pages: &PageSettings) -> String {
+    let link = |is_there: bool, path: &str, text: &str| {
+        let line = format!("<li><a href=\"{path}\"><b>{text}</b><code>/{path}</code></a></li>\n");
+        if is_there { line } else { String::new() }
+    };
+    link(pages.play, "play/", "Play, against somebody or a bot")
+        + &link(pages.console && pages.console_bind.is_none(), "console/", "Console, for operators")
+}
+
+/// Where links begin, if a proxy says it: a path of plain words.
+fn base(headers: &HeaderMap) -> String {
+    let prefix = headers.get(PREFIX).and_then(|prefix| prefix.to_str().ok()).unwrap_or_default();
+    let mut words = prefix.trim_matches('/').split('/');
+    let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.' | '~');
+    if !words.all(|word| !word.is_empty() && word.chars().all(plain)) {
+        return String::new();
+    }
+    format!("<base href=\"/{}/\">", prefix.trim_matches('/'))
+}
+
+/// What is no route: as JSON for who asks for it, else as text.
+pub(super) async fn unknown(method: Method, uri: Uri, headers: HeaderMap) -> Response {
+    let text = format!("Cannot {method} {}", uri.path());
+    match accepts(&headers, "application/json") {
+        true => ApiError::new(StatusCode::NOT_FOUND, text, "NOT_FOUND").into_response(),
+        false => (StatusCode::NOT_FOUND, text).into_response(),
+    }
+}
+
+/// Whether this type is named among those that are wanted; `*/*` names none.
+fn accepts(headers: &HeaderMap, wanted: &str) -> bool {
+    let lines = headers.get_all(ACCEPT).iter().filter_map(|line| line.to_str().ok());
+    lines.flat_map(|line| line.split(',')).any(|range| {
+        let mut parts = range.split(';').map(str::trim);
+        let named = parts.next().is_some_and(|name| name.eq_ignore_ascii_case(wanted));
+        let refused = |part: &str| {
+            let weight = part.strip_prefix("q=").or_else(|| part.strip_prefix("Q="));
+            weight.is_some_and(|weight| weight.trim().parse() == Ok(0.0))
+        };
+        named && !parts.any(refused)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_type_is_accepted_where_it_is_named() {
+        for (line, html) in [
+            ("text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8", true),
+            ("application/json, Text/HTML;q=0.1", true),
+            ("text/html;q=0, application/json", false),
+            ("text/html ; Q=0.000", false),
+            ("*/*", false),
+            ("text/*", false),
+            ("", false),
+        ] {
+            let headers = HeaderMap::from_iter([(ACCEPT, line.parse().unwrap())]);
+            assert_eq!(accepts(&headers, "text/html"), html, "{line}");
+        }
+        assert!(!accepts(&HeaderMap::new(), "text/html"));
+    }
+
+    #[test]
+    fn links_begin_where_a_proxy_says_and_nowhere_else() {
+        for (prefix, path) in [
+            ("/battle", "<base href=\"/battle/\">"),
+            ("/a-b/c.d/", "<base href=\"/a-b/c.d/\">"),
+            ("//evil.example", "<base href=\"/evil.example/\">"),
+            ("", ""),
+            ("/", ""),
+            ("/a//b", ""),
+            ("/a\"><script>", ""),
+            ("https://evil.example", ""),
+        ] {
+            let headers =
+                HeaderMap::from_iter([(PREFIX.parse().unwrap(), prefix.parse().unwrap())]);
+            assert_eq!(base(&headers), path, "{prefix}");
+        }
+    }
+
+    #[test]
+    fn the_page_asks_no_other_host_and_links_below_where_it_is() {
+        let links = PAGE.split("href=\"").skip(1).map(|rest| rest.split('"').next().unwrap());
+        for link in links {
+            assert!(!link.starts_with('/') && !link.contains("//"), "{link}");
+        }
+        assert!(!PAGE.contains("://") && !PAGE.contains("{version}"));
+    }
+}

@@ -1,0 +1,148 @@
+//! The header `Idempotency-Key` (contract 3.3): with one, a retry through any node gets the same answer.
+//!
+//! The IETF's draft has it as a string in quotes; many clients send the bare text, which is the same key. What another
+//! request was answered under is no retry, and refused with 422.
+
+use axum::http::{HeaderMap, StatusCode};
+use serverv2_machine::{ClientKey, KeyScope, ScopedKey};
+use sha2::{Digest, Sha256};
+use utoipa::IntoParams;
+
+use super::App;
+use super::error::ApiError;
+
+const HEADER: &str = "idempotency-key";
+/// Longest text in quotes.
+pub const QUOTED_LEN_MAX: usize = 255;
+
+/// The header, as the document has it.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Header)]
+#[expect(dead_code, reason = "read by hand")]
+pub(super) struct Key {
+    /// Makes a retry harmless: for 10 minutes, a request with the same key gets the first answer, from any node. Either 1
+    /// to 64 characters of `A-Za-z0-9_-`, or 1 to 255 ASCII characters in quotes.
+    #[param(
+        rename = "Idempotency-Key",
+        pattern = r#"^([A-Za-z0-9_-]{1,64}|".+".*)$"#,
+        nullable = false
+    )]
+    key: Option<String>,
+}
+
+/// The caller's key within `scope`, if it sent one. A malformed one is refused rather than ignored:
+/// its sender believes that a retry is safe.
+pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedKey>, ApiError> {
+    let mut values = headers.get_all(HEADER).iter();
+    let (Some(value), None) = (values.next(), values.next()) else {
+        return match headers.contains_key(HEADER) {
+            true => Err(malformed()),
+            false => Ok(None),
+        };
+    };
+    let key = value.to_str().ok().and_then(read).ok_or_else(malformed)?;
+    Ok(Some(ScopedKey { scope, key }))
+}
+
+/// As [`key`], for a request that the log decides: a name may have been changed under this key, in a database.
+pub(super) async fn key_for_log(
+    app: &App,
+    headers: &HeaderMap,
+    scope: KeyScope,
+) -> Result<Option<ScopedKey>, ApiError> {
+    let key = key(headers, scope)?;
+    match &key {
+        Some(key) if app.records.has_answered(key).await => Err(reused()),
+        _ => Ok(key),
+    }
+}
+
+/// A bare key, or one in quotes; parameters behind the quotes say nothing that is known here (RFC 8941, 3.3.3).
+fn read(text: &str) -> Option<ClientKey> {
+    let text = text.trim_matches(' ');
+    let Some(quoted) = text.strip_prefix('"') else { return text.parse().ok() };
+    let (mut key, mut characters) = (String::new(), quoted.chars());
+    loop {
+        match characters.next()? {
+            '"' => break,
+            '\\' => key.push(characters.next().filter(|c| matches!(c, '"' | '\\'))?),
+            c @ ' '..='~' => key.push(c),
+            _ => return None,
+        }
+    }
+    let rest = characters.as_str();
+    let fine =
+        (1..=QUOTED_LEN_MAX).contains(&key.len()) && (rest.is_empty() || rest.starts_with(';'));
+    fine.then(|| key.parse().ok().or_else(|| digest(&key))).flatten()
+}
+
+/// Keys are kept as short words: another text is known by its digest.
+fn digest(key: &str) -> Option<ClientKey> {
+    let digest = Sha256::digest(key);
+    digest.iter().map(|byte| format!("{byte:02x}")).collect::<String>().parse().ok()
+}
+
+/// The key belongs to another request.
+pub(super) fn reused() -> ApiError {
+    ApiError::new(
+        StatusCode::UNPROCESSABLE_ENTITY,
+        "Idempotency-Key 已用于另一个请求，请换一个新的",
+        "KEY_REUSED",
+    )
+}
+
+fn malformed() -> ApiError {
+    ApiError::new(
+        StatusCode::BAD_REQUEST,
+        "Idempotency-Key 必须是 1 到 64 个字符（A-Z a-z 0-9 _ -），或引号中的 1 到 255 个 ASCII 字符",
+        "INVALID_IDEMPOTENCY_KEY",
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_key_is_the_same_in_quotes_and_bare() {
+        let plain = Some("8e03978e-40d5-43e8-bc93-6894a57f9324".parse().unwrap());
+        assert_eq!(read("8e03978e-40d5-43e8-bc93-6894a57f9324"), plain);
+        assert_eq!(read("\"8e03978e-40d5-43e8-bc93-6894a57f9324\""), plain);
+        assert_eq!(read("\"8e03978e-40d5-43e8-bc93-6894a57f9324\";a=1 "), plain);
+    }
+
+    #[test]
+    fn any_text_of_the_standard_is_a_key_and_no_other() {
+        let long = |length| format!("\"{}\"", "x".repeat(length));
+        let texts = [
+            "\"order 17/3\"",
+            "\"q1Z+3w==\"",
+            r#""a\"b""#,
+            r#""a\\b""#,
+            &long(64),
+            &long(65),
+            &long(255),
+        ];
+        let keys: std::collections::BTreeSet<_> = texts.map(|text| read(text).unwrap()).into();
+        assert_eq!(keys.len(), texts.len(), "they differ");
+        for text in [
+            "",
+            "\"",
+            "\"\"",
+            "\"a",
+            "a\"",
+            "\"a\"b",
+            r#""\a""#,
+            r#""a\""#,
+            "\"é\"",
+            "\"a\tb\"",
+            "a b",
+            "'a'",
+            "a;b",
+            &"x".repeat(65),
+            &long(256),
+        ] {
+            assert_eq!(read(text), None, "{text}");
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! `/api/v1/live-battles`: what anybody may watch now. An addition of ours.
+
+use std::sync::Arc;
+
+use axum::extract::State;
+use axum::response::Response;
+use serde::Serialize;
+use serverv2_base::text::time::zulu;
+use serverv2_battle::schema::NanoIdText;
+use serverv2_machine::{RoomId, RoomView, SetupSeat};
+use utoipa::ToSchema;
+
+use super::App;
+use super::answers;
+use super::error::Success;
+
+/// Battles in the answer.
+const SHOWN_MAX: usize = 100;
+
+/// A battle that goes on.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct LiveBattle {
+    /// What `joinSpectateBattle` takes.
+    #[schema(value_type = NanoIdText)]
+    battle_room_id: RoomId,
+    /// Missing of a battle that began before there were rule sets.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    rule_set_id: Option<String>,
+    /// Who came first before the other.
+    players: [Fighter; 2],
+    started_at: String,
+}
+
+/// One side of a battle.
+#[derive(Serialize, ToSchema)]
+struct Fighter {
+    id: String,
+    name: String,
+}
+
+/// List up to 100 battles that anybody may watch.
+///
+/// Those of matched players; private rooms' battles are not among them. Empty where the operator has switched it off
+/// (`PUBLIC_BATTLES`).
+#[utoipa::path(
+    get, path = "/api/v1/live-battles", operation_id = "list_live_battles", tag = "Battle reports",
+    responses(
+        (status = 200, description = "The battles.", body = Success<Vec<LiveBattle>>),
+        answers::Starting,
+    ),
+    security(()),
+)]
+pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
+    let mut battles = Vec::new();
+    if app.settings.public_battles {
+        let read = app.cluster.read(|machine, _| {
+            // Any of them: nobody walks through all that there are.
+            let mut some: Vec<_> = machine.rooms().filter(is_public).take(SHOWN_MAX).collect();
+            some.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
+            some.iter().map(described).collect()
+        });
+        battles = read.value;
+    }
+    Success::answer(None, battles)
+}
+
+fn is_public(room: &RoomView<'_>) -> bool {
+    let is_private = room.terms.is_some_and(|terms| terms.party.is_some());
+    room.is_live() && !is_private && !room.setup.pack.is_stored()
+}
+
+fn described(room: &RoomView<'_>) -> LiveBattle {
+    let fighter = |seat: &SetupSeat| Fighter {
+        id: seat.player.as_str().to_owned(),
+        name: seat.name.to_string(),
+    };
+    LiveBattle {
+        battle_room_id: room.id,
+        rule_set_id: room.terms.map(|terms| terms.rule_set.as_str().to_owned()),
+        players: room.setup.players.each_ref().map(fighter),
+        started_at: zulu(room.setup.wall),
+    }
+}

@@ -1,0 +1,446 @@
+//! `/api/v1/players/{playerId}/data`: all that is known of a player, for himself, and its end. An addition of ours.
+//!
+//! The same is done for operators (`operator/players.rs`). What is where, and how long it lasts, stands in `docs/privacy.md`.
+
+use std::collections::{HashSet, VecDeque};
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::body::{Body, Bytes};
+use axum::extract::{Path, Request, State};
+use axum::http::StatusCode;
+use axum::http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
+use axum::response::{IntoResponse, Response};
+use futures::stream;
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+use serverv2_base::system::random;
+use serverv2_base::text::time::zulu;
+use serverv2_gateway::auth::bans::{self, BanRow, NotBanned, Order};
+use serverv2_machine::{
+    Banned, BansView, BlocksView, ErasePlayer, Player, PlayerId, Rejection, ReportsView, WallTime,
+};
+use serverv2_raft::ProposeError;
+use serverv2_stores::records::RecordsError;
+use serverv2_stores::reports::Report;
+use tokio::time::{Instant, sleep};
+use utoipa::ToSchema;
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::error::{ApiError, ErrorBody, JSON_UTF8, Success};
+use super::{App, answers, guard};
+
+const FAILED: (&str, &str) = ("删除玩家数据失败", "ERASE_PLAYER_ERROR");
+/// Battles that are looked up at once.
+const BATTLES_AT_ONCE: usize = 20;
+/// Who is being erased stays out for so long, should nobody come to the end of it.
+const ERASING: Duration = Duration::from_secs(600);
+/// Time for his last battle to end, and for its report to be written.
+const BATTLE_PATIENCE: Duration = Duration::from_secs(20);
+const PAUSE: Duration = Duration::from_millis(100);
+/// Why he can't come in meanwhile, for operators.
+const BY: &str = "the erasing of this player's data";
+
+/// The routes.
+pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::default().routes(routes!(take_home, forget))
+}
+
+/// All that is known of a player.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct PersonalData {
+    exported_at: String,
+    player_id: String,
+    player_name: Arc<str>,
+    is_registered: bool,
+    #[schema(required = true)]
+    email: Option<Arc<str>>,
+    created_at: String,
+    last_login_at: String,
+    /// What else the account's row has, where a database keeps it.
+    #[schema(value_type = Option<Object>, required = true)]
+    metadata: Option<Box<RawValue>>,
+    /// The ban that holds.
+    #[schema(required = true)]
+    ban: Option<BanRow>,
+    /// Connections that are open.
+    connections: Vec<OpenConnection>,
+    /// Logins whose tokens are good.
+    logins: Vec<OpenLogin>,
+    /// What all battles came to.
+    #[schema(required = true)]
+    statistics: Option<Statistics>,
+    ratings: Vec<OwnRating>,
+    /// Whom the player does not want to meet.
+    blocked: Vec<String>,
+    /// All battles whose reports are kept, the newest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    battles: Vec<OwnBattle>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OpenConnection {
+    session_id: String,
+    address: String,
+    since: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OpenLogin {
+    refreshed_at: String,
+    expires_at: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = OwnStatistics)]
+struct Statistics {
+    wins: u64,
+    losses: u64,
+    draws: u64,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OwnRating {
+    rule_set_id: String,
+    rating: u32,
+    highest: u32,
+    wins: u32,
+    losses: u32,
+    draws: u32,
+}
+
+/// A battle with all that was said in it.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct OwnBattle {
+    battle_id: String,
+    started_at: String,
+    #[schema(required = true)]
+    ended_at: Option<String>,
+    player_ids: [String; 2],
+    player_names: [String; 2],
+    result: String,
+    reason: String,
+    /// Null where there are none.
+    #[schema(value_type = Option<Vec<Object>>, required = true)]
+    messages: Option<Box<RawValue>>,
+}
+
+/// Take all data of a player home.
+///
+/// For the player, banned or not. A guest without a token must be connected to the game from the address that asks. The answer
+/// comes as a file, and may be long: all battles are in it.
+#[utoipa::path(
+    get, path = "/api/v1/players/{playerId}/data", operation_id = "export_player", tag = "Players",
+    params(answers::PlayerInPath),
+    responses(
+        (status = 200, description = "The data.", body = PersonalData),
+        (status = 400, description = "The id in the path is not UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (
+            status = 500, body = ErrorBody<'static>,
+            description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
+        ),
+        answers::NotTheOwner, answers::Unsure,
+    ),
+    security((), ("bearer" = [])),
+)]
+async fn take_home(
+    State(app): State<Arc<App>>,
+    Path(player): Path<String>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (parts, _) = request.into_parts();
+    let player = guard::owner(&app, &parts, &player).await?;
+    let file = format!("attachment; filename=\"{}.json\"", player.id);
+    let body = export(app, player).await.map_err(|error| ApiError::looking(&error))?;
+    Ok(([(CONTENT_TYPE, JSON_UTF8)], [(CONTENT_DISPOSITION, file)], body).into_response())
+}
+
+/// Delete a player with all data.
+///
+/// For the player, as above; it can't be undone. He is disconnected and loses the battle that goes on. His battles
+/// stay in the lists of his opponents, without his name, his id and what was said in them. Who asks again when it is done is told
+/// that there is no such player.
+#[utoipa::path(
+    delete, path = "/api/v1/players/{playerId}/data", operation_id = "erase_player", tag = "Players",
+    params(answers::PlayerInPath),
+    responses(
+        (status = 200, description = "Nothing is known of the player any more.", body = Success<Receipt>),
+        (status = 400, description = "The id in the path is not UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (
+            status = 409, body = ErrorBody<'static>,
+            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BATTLE_RUNS`: the last battle has not \
+                ended yet; ask again in a moment."
+        ),
+        (
+            status = 500, body = ErrorBody<'static>,
+            description = "`ERASE_PLAYER_ERROR`: not all is gone; ask again. \
+                `CHECK_PLAYER_ERROR`: the player could not be looked up."
+        ),
+        answers::NotTheOwner, answers::Unsure,
+    ),
+    security((), ("bearer" = [])),
+)]
+async fn forget(
+    State(app): State<Arc<App>>,
+    Path(player): Path<String>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let (parts, _) = request.into_parts();
+    let player = guard::owner(&app, &parts, &player).await?;
+    // Goes on when the client has hung up.
+    let erasing = tokio::spawn(async move { erase(&app, player.id).await });
+    let receipt = erasing.await.unwrap_or(Err(NotErased::BattleRuns)).map_err(refused)?;
+    // In an operator's words: whoever restores a backup looks for all of them.
+    tracing::info!("player {} was erased, as he asked", receipt.player_id);
+    Ok(Success::answer(Some("玩家数据已删除"), receipt))
+}
+
+fn refused(error: NotErased) -> ApiError {
+    match error {
+        NotErased::BattleRuns => {
+            ApiError::new(StatusCode::CONFLICT, "对战尚未结束，请稍后重试", "BATTLE_RUNS")
+        }
+        NotErased::NotEverywhere => {
+            let text = "集群升级尚未完成，暂时无法删除玩家数据";
+            ApiError::new(StatusCode::CONFLICT, text, Rejection::NotEverywhere.code())
+        }
+        NotErased::Records(error) => ApiError::proposal(error, FAILED),
+    }
+}
+
+/// All data of a player as one JSON document, battle by battle.
+pub async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError> {
+    let about = all_but_battles(&app, &player).await?;
+    let mut head = serde_json::to_string(&about).map_err(|_| RecordsError::Failed)?;
+    // It goes on behind the last field.
+    head.pop();
+    head += ",\"battles\":[";
+    let battles = Battles {
+        app,
+        player: player.id.to_string(),
+        next: Some(Bytes::from(head)),
+        page: VecDeque::new(),
+        told: HashSet::new(),
+        offset: 0,
+    };
+    let parts = stream::try_unfold(battles, async |mut battles| {
+        let part = battles.part().await.map_err(io::Error::other)?;
+        Ok::<_, io::Error>(part.map(|part| (part, battles)))
+    });
+    Ok(Body::from_stream(parts))
+}
+
+async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, RecordsError> {
+    let (id, now) = (player.id, WallTime(random::wall_ms()));
+    let metadata = app.records.metadata(id).await?;
+    let statistics = app.reports.kept.stats(id.as_str()).await?;
+    let ratings = app.reports.ratings.of_player(id).await?;
+    let (connections, logins, blocked, ban) = app
+        .cluster
+        .read(|machine, records| {
+            let connections = machine.sessions_of(id).map(|(key, session)| OpenConnection {
+                session_id: key.session.as_str().to_owned(),
+                address: session.address.to_owned(),
+                since: zulu(session.opened),
+            });
+            let at = |seconds: u64| zulu(WallTime(seconds.saturating_mul(1_000)));
+            let logins = machine.logins_of(id).map(|login| OpenLogin {
+                refreshed_at: at(login.pair.issued_s),
+                expires_at: at(login.pair.refresh_expires_s),
+            });
+            let blocked = BlocksView::of(records).list(id);
+            let ban = BansView::of(records).get(Banned::Player(id), now);
+            (connections.collect(), logins.collect(), blocked, ban)
+        })
+        .value;
+    Ok(PersonalData {
+        exported_at: zulu(now),
+        player_id: id.to_string(),
+        player_name: player.name.clone(),
+        is_registered: player.is_registered(),
+        email: player.email.clone(),
+        created_at: zulu(player.created),
+        last_login_at: zulu(player.last_login),
+        metadata,
+        ban: ban.map(|ban| BanRow::new(Banned::Player(id), &ban, Some(player.name.to_string()))),
+        connections,
+        logins,
+        statistics: statistics.map(|it| Statistics {
+            wins: it.wins,
+            losses: it.losses,
+            draws: it.draws,
+        }),
+        ratings: ratings
+            .into_iter()
+            .map(|rated| OwnRating {
+                rule_set_id: rated.rule_set.to_string(),
+                rating: rated.rating.value,
+                highest: rated.rating.highest,
+                wins: rated.rating.wins,
+                losses: rated.rating.losses,
+                draws: rated.rating.draws,
+            })
+            .collect(),
+        blocked: blocked.iter().map(PlayerId::to_string).collect(),
+        battles: Vec::new(),
+    })
+}
+
+/// A player's battles, read as they are written.
+struct Battles {
+    app: Arc<App>,
+    player: String,
+    /// What is to be written first.
+    next: Option<Bytes>,
+    page: VecDeque<Report>,
+    /// Those that were written: new battles push the others on.
+    told: HashSet<String>,
+    offset: u64,
+}
+
+impl Battles {
+    /// The next part of the document; `None` behind its end.
+    async fn part(&mut self) -> Result<Option<Bytes>, RecordsError> {
+        if let Some(first) = self.next.take() {
+            return Ok(Some(first));
+        }
+        loop {
+            if self.page.is_empty() {
+                if self.offset == u64::MAX {
+                    return Ok(None);
+                }
+                let kept = &self.app.reports.kept;
+                let page = kept.page_of(&self.player, self.offset, BATTLES_AT_ONCE).await?;
+                if page.rows.is_empty() {
+                    self.offset = u64::MAX;
+                    return Ok(Some(Bytes::from_static(b"]}\n")));
+                }
+                self.offset += page.rows.len() as u64;
+                self.page = page.rows.into_iter().map(|own| own.report).collect();
+            }
+            let Some(report) = self.page.pop_front() else { continue };
+            if self.told.contains(&report.id) {
+                continue;
+            }
+            let comma = if self.told.is_empty() { "\n" } else { ",\n" };
+            self.told.insert(report.id.clone());
+            let (report, body) = self.app.reports.kept.whole(report).await?;
+            let battle = own_battle(report, body.map(|body| body.messages));
+            let text = serde_json::to_string(&battle).map_err(|_| RecordsError::Failed)?;
+            return Ok(Some(Bytes::from(format!("{comma}{text}"))));
+        }
+    }
+}
+
+fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
+    let Report { id, sides, started, end, result, reason, .. } = report;
+    let [a, b] = sides;
+    OwnBattle {
+        battle_id: id,
+        started_at: zulu(started),
+        ended_at: end.map(|end| zulu(end.at)),
+        player_ids: [a.player, b.player],
+        player_names: [a.name, b.name],
+        result: result.into_owned(),
+        reason: reason.into_owned(),
+        messages,
+    }
+}
+
+/// What was erased.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = EraseReceipt)]
+pub struct Receipt {
+    /// Whose data it was.
+    pub(crate) player_id: String,
+    pub(crate) erased_at: String,
+    /// Battles that stay in the lists of opponents, without a name.
+    pub(crate) battles: u64,
+}
+
+/// Why not all of a player is gone.
+#[derive(Debug, thiserror::Error)]
+pub enum NotErased {
+    /// His last battle, or the report of it, takes too long.
+    #[error("his last battle has not ended yet: try again in a moment")]
+    BattleRuns,
+    /// An older build may be in the cluster.
+    #[error("players can be erased from a higher behaviour level on: `serverv2 cluster upgrade`")]
+    NotEverywhere,
+    /// Somebody did not answer, or refuses.
+    #[error(transparent)]
+    Records(#[from] RecordsError),
+}
+
+impl From<ProposeError> for NotErased {
+    fn from(error: ProposeError) -> Self {
+        match error {
+            ProposeError::Rejected(Rejection::NotEverywhere) => Self::NotEverywhere,
+            other => Self::Records(other.into()),
+        }
+    }
+}
+
+/// Forgets a player, in the log and in the database. Doing it twice does no harm, and finishes what was begun.
+pub async fn erase(app: &App, player: PlayerId) -> Result<Receipt, NotErased> {
+    // He must not come back meanwhile; an earlier ban keeps him out as well.
+    let is_banned = bans::find(&app.cluster, Some(player), None).is_some();
+    let whom = Banned::Player(player);
+    if !is_banned {
+        let (lasts, by) = (Some(ERASING), BY.to_owned());
+        let order = Order { whom, lasts, reason: String::new(), by };
+        bans::put(&app.cluster, order).await.map_err(|error| match error {
+            NotBanned::Proposal(error) => error.into(),
+            NotBanned::TooWide(_) | NotBanned::TooLong => NotErased::Records(RecordsError::Failed),
+        })?;
+    }
+    let erased = erase_all(app, player).await;
+    if !is_banned && let Err(error) = bans::lift(&app.cluster, whom).await {
+        tracing::debug!(%error, "a ban goes by itself");
+    }
+    Ok(Receipt {
+        player_id: player.to_string(),
+        erased_at: zulu(WallTime(random::wall_ms())),
+        battles: erased?,
+    })
+}
+
+async fn erase_all(app: &App, player: PlayerId) -> Result<u64, NotErased> {
+    let began = Instant::now();
+    let mut battles = 0;
+    loop {
+        let swept = app.cluster.propose(ErasePlayer { player }, None).await?.reply;
+        battles += u64::from(swept.reports);
+        if swept.next.is_none() {
+            break;
+        }
+        if swept.reports == 0 {
+            wait(began).await?;
+        }
+    }
+    // What has yet to be written to a database would bring him back there.
+    let awaits =
+        |app: &App| app.cluster.read(|_, records| ReportsView::of(records).awaits(player)).value;
+    while app.reports.database.is_some() && awaits(app) {
+        wait(began).await?;
+    }
+    Ok(battles + app.records.erase(player).await?)
+}
+
+async fn wait(began: Instant) -> Result<(), NotErased> {
+    if began.elapsed() > BATTLE_PATIENCE {
+        return Err(NotErased::BattleRuns);
+    }
+    sleep(PAUSE).await;
+    Ok(())
+}

@@ -1,0 +1,379 @@
+//! `/api/v1/elo`: players' ratings for everybody (contract 1.11), without a token and without a limit of requests.
+//!
+//! Newer clients ask for a player's ratings after each battle, and for leaderboards. Who is unknown, or has no rating, gets
+//! an empty list: a client then shows none.
+
+use std::sync::Arc;
+
+use axum::extract::{Path, State};
+use axum::http::header::RETRY_AFTER;
+use axum::http::{HeaderValue, StatusCode, Uri};
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+use serverv2_machine::{PlayerId, RATING_START, RuleSetId};
+use serverv2_stores::records::RecordsError;
+use utoipa::{IntoParams, IntoResponses, ToSchema};
+use utoipa_axum::router::OpenApiRouter;
+use utoipa_axum::routes;
+
+use super::error::{Success, json};
+use super::reports::query::{Query, leading_number};
+use super::reports::rows::Paged;
+use super::{App, answers};
+
+mod odds;
+mod rows;
+
+use odds::{Constants, Odds, WinRate};
+use rows::{BoardRow, GameRow, RatingRow, StatisticsRow};
+
+/// Entries of a leaderboard, if nobody says how many.
+const BOARD_DEFAULT: usize = 50;
+/// The same of a player's battles.
+const GAMES_DEFAULT: usize = 20;
+pub const LIMIT_MAX: usize = 100;
+
+/// The routes.
+pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
+    OpenApiRouter::default()
+        .routes(routes!(player_ratings))
+        .routes(routes!(player_rating))
+        .routes(routes!(rated_battles))
+        .routes(routes!(leaderboard))
+        .routes(routes!(statistics))
+        .routes(routes!(predict))
+        .routes(routes!(constants))
+        .routes(routes!(win_rate))
+}
+
+/// Which part of a leaderboard.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "read by hand")]
+struct BoardParams {
+    /// Entries in the answer. What is no number above 0 counts as absent.
+    #[param(nullable = false, minimum = 1, maximum = 100, default = 50)]
+    limit: Option<u32>,
+    /// Entries to skip. What is no number above 0 counts as absent.
+    #[param(nullable = false, default = 0)]
+    offset: Option<u64>,
+}
+
+/// How many battles.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Query)]
+#[expect(dead_code, reason = "read by hand")]
+struct GamesParams {
+    /// Battles in the answer. What is no number above 0 counts as absent.
+    #[param(nullable = false, minimum = 1, maximum = 100, default = 20)]
+    limit: Option<u32>,
+}
+
+/// The rule set that a path names.
+#[derive(IntoParams)]
+#[into_params(parameter_in = Path)]
+#[expect(dead_code, reason = "describes a path")]
+struct RuleSetInPath {
+    /// The rule set's id, such as `competitive_ruleset`.
+    #[param(rename = "ruleSetId")]
+    rule_set_id: String,
+}
+
+/// An error of the rating routes.
+#[derive(Serialize, ToSchema)]
+#[schema(as = RatingRefusal)]
+struct RefusedBody {
+    error: &'static str,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    message: Option<&'static str>,
+}
+
+#[derive(IntoResponses)]
+#[expect(dead_code, reason = "describes `unknown`")]
+enum CannotSay {
+    /// The ratings can't be read now: their database doesn't answer, or the node is starting.
+    #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds until a retry makes sense.")))]
+    Now(#[to_schema] Unavailable),
+    /// The database refuses the query; the server's log says why.
+    #[response(status = 500)]
+    Ever(#[to_schema] RefusedBody),
+}
+
+/// The error of a node that runs, or of one that is starting.
+#[derive(ToSchema)]
+#[schema(as = RatingsUnavailable)]
+#[serde(untagged)]
+#[expect(dead_code, reason = "describes what two places say")]
+enum Unavailable {
+    Asked(RefusedBody),
+    Starting(super::error::ErrorBody<'static>),
+}
+
+/// An answer that is no success.
+#[derive(Debug)]
+struct Refused {
+    status: StatusCode,
+    error: &'static str,
+    message: Option<&'static str>,
+}
+
+fn refused(status: StatusCode, error: &'static str) -> Refused {
+    Refused { status, error, message: None }
+}
+
+/// Why nobody can say; `error` is what was wanted.
+fn unknown(error: &'static str) -> impl Fn(RecordsError) -> Refused {
+    move |why| {
+        let (status, message) = match why {
+            RecordsError::NoDatabase => {
+                (StatusCode::SERVICE_UNAVAILABLE, "The database can't be reached now, try again")
+            }
+            RecordsError::NoCluster => {
+                (StatusCode::SERVICE_UNAVAILABLE, "The cluster can't say now, try again")
+            }
+            RecordsError::Failed | RecordsError::TooLarge | RecordsError::Rejected(_) => (
+                StatusCode::INTERNAL_SERVER_ERROR,
+                "The database refuses, and this server's log says why",
+            ),
+        };
+        Refused { message: Some(message), ..refused(status, error) }
+    }
+}
+
+impl IntoResponse for Refused {
+    fn into_response(self) -> Response {
+        let body = RefusedBody { error: self.error, message: self.message };
+        let mut response = json(self.status, &body);
+        if self.status == StatusCode::SERVICE_UNAVAILABLE {
+            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("1"));
+        }
+        response
+    }
+}
+
+fn limit(query: &Query, default: usize) -> Result<usize, Refused> {
+    let limit = query.number("limit").and_then(|limit| usize::try_from(limit).ok());
+    match limit.filter(|limit| *limit > 0) {
+        None => Ok(default),
+        Some(limit) if limit <= LIMIT_MAX => Ok(limit),
+        Some(_) => Err(refused(StatusCode::BAD_REQUEST, "Limit cannot exceed 100")),
+    }
+}
+
+/// Read all ratings of a player.
+///
+/// A player has one rating for each rule set that he has played by.
+#[utoipa::path(
+    get, path = "/api/v1/elo/player/{playerId}", operation_id = "player_ratings", tag = "Ratings",
+    params(answers::PlayerInPath),
+    responses(
+        (
+            status = 200, body = Success<Vec<RatingRow>>,
+            description = "The ratings, the best first. An unknown player has none."
+        ),
+        (status = 400, description = "The id in the path is not UTF-8.", body = String),
+        CannotSay,
+    ),
+    security(()),
+)]
+async fn player_ratings(
+    State(app): State<Arc<App>>,
+    Path(player): Path<String>,
+) -> Result<Response, Refused> {
+    let rows = ratings(&app, &player, "Failed to get player all ELOs").await?;
+    Ok(Success::answer(None, rows))
+}
+
+async fn ratings(app: &App, player: &str, failed: &'static str) -> Result<Vec<RatingRow>, Refused> {
+    let Ok(player) = player.parse::<PlayerId>() else { return Ok(Vec::new()) };
+    let ratings = app.reports.ratings.of_player(player).await.map_err(unknown(failed))?;
+    Ok(ratings.into_iter().map(|rated| RatingRow::of(player, rated)).collect())
+}
+
+/// Read a player's rating by one rule set.
+#[utoipa::path(
+    get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}", operation_id = "player_rating", tag = "Ratings",
+    params(answers::PlayerInPath, RuleSetInPath),
+    responses(
+        (status = 200, description = "The rating.", body = Success<RatingRow>),
+        (status = 400, description = "The path is not UTF-8.", body = String),
+        (status = 404, description = "The player has no rating by this rule set.", body = RefusedBody),
+        CannotSay,
+    ),
+    security(()),
+)]
+async fn player_rating(
+    State(app): State<Arc<App>>,
+    Path((player, rule_set)): Path<(String, String)>,
+) -> Result<Response, Refused> {
+    let rows = ratings(&app, &player, "Failed to get player ELO").await?;
+    let row = rows.into_iter().find(|row| row.rule_set_id == rule_set);
+    let row = row.ok_or_else(|| refused(StatusCode::NOT_FOUND, "Player ELO not found"))?;
+    Ok(Success::answer(None, row))
+}
+
+/// List the last battles that changed a player's rating, the newest first.
+#[utoipa::path(
+    get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}/history", operation_id = "rated_battles",
+    tag = "Ratings",
+    params(answers::PlayerInPath, RuleSetInPath, GamesParams),
+    responses(
+        (
+            status = 200, body = Success<Vec<GameRow>>,
+            description = "The battles, each with the rating before and after it. The last 100 are kept."
+        ),
+        (
+            status = 400,
+            description = "`limit` is too large. As plain text: the path is not UTF-8.",
+            content((RefusedBody = "application/json"), (String = "text/plain"))
+        ),
+        CannotSay,
+    ),
+    security(()),
+)]
+async fn rated_battles(
+    State(app): State<Arc<App>>,
+    Path((player, rule_set)): Path<(String, String)>,
+    uri: Uri,
+) -> Result<Response, Refused> {
+    let limit = limit(&Query::of(&uri), GAMES_DEFAULT)?;
+    let (Ok(player), Ok(rule_set)) = (player.parse(), rule_set.parse()) else {
+        return Ok(Success::answer(None, Vec::<GameRow>::new()));
+    };
+    let games = app.reports.ratings.games(player, &rule_set, limit).await;
+    let opponents = games.iter().map(|game| game.opponent).collect();
+    // Without a name a battle is still worth telling.
+    let names = app.records.names(opponents).await.unwrap_or_default();
+    let rows: Vec<_> =
+        games.into_iter().map(|game| GameRow::of(names.get(&game.opponent), &game)).collect();
+    Ok(Success::answer(None, rows))
+}
+
+/// Read a part of a leaderboard.
+///
+/// The order is by rating, then by battles, both falling.
+#[utoipa::path(
+    get, path = "/api/v1/elo/leaderboard/{ruleSetId}", operation_id = "rating_leaderboard", tag = "Ratings",
+    params(RuleSetInPath, BoardParams),
+    responses(
+        (
+            status = 200, body = Success<Paged<BoardRow>>,
+            description = "A page of players. An unknown rule set has none."
+        ),
+        (
+            status = 400,
+            description = "`limit` is too large. As plain text: the path is not UTF-8.",
+            content((RefusedBody = "application/json"), (String = "text/plain"))
+        ),
+        CannotSay,
+    ),
+    security(()),
+)]
+async fn leaderboard(
+    State(app): State<Arc<App>>,
+    Path(rule_set): Path<String>,
+    uri: Uri,
+) -> Result<Response, Refused> {
+    let query = Query::of(&uri);
+    let limit = limit(&query, BOARD_DEFAULT)?;
+    let offset = query.number("offset").and_then(|offset| offset.try_into().ok()).unwrap_or(0);
+    let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
+        return Ok(Success::answer(None, Paged::<BoardRow>::new(Vec::new(), 0, limit, offset)));
+    };
+    let page = app.reports.ratings.board(&rule_set, offset, limit).await;
+    let page = page.map_err(unknown("Failed to get ELO leaderboard"))?;
+    let rows = page.rows.into_iter().map(BoardRow::of).collect();
+    Ok(Success::answer(None, Paged::new(rows, page.total, limit, offset)))
+}
+
+/// Count all who have a rating by a rule set.
+#[utoipa::path(
+    get, path = "/api/v1/elo/statistics/{ruleSetId}", operation_id = "rating_statistics", tag = "Ratings",
+    params(RuleSetInPath),
+    responses(
+        (
+            status = 200, body = Success<StatisticsRow>,
+            description = "The numbers; all 0 for an unknown rule set. Where the cluster keeps the players itself and more \
+                than 1,000 have a rating, `average_elo` and `total_games` are estimates."
+        ),
+        (status = 400, description = "The path is not UTF-8.", body = String),
+        CannotSay,
+    ),
+    security(()),
+)]
+async fn statistics(
+    State(app): State<Arc<App>>,
+    Path(rule_set): Path<String>,
+) -> Result<Response, Refused> {
+    let Ok(rule_set) = rule_set.parse::<RuleSetId>() else {
+        return Ok(Success::answer(None, StatisticsRow::of(&Default::default())));
+    };
+    let statistics = app.reports.ratings.statistics(&rule_set).await;
+    let statistics = statistics.map_err(unknown("Failed to get ELO statistics"))?;
+    Ok(Success::answer(None, StatisticsRow::of(&statistics)))
+}
+
+/// Say how a battle between two players may end.
+///
+/// Who has no rating counts as a beginner.
+#[utoipa::path(
+    get, path = "/api/v1/elo/predict/{playerA}/{playerB}/{ruleSetId}", operation_id = "predict_battle",
+    tag = "Ratings",
+    params(
+        ("playerA" = String, Path, description = "One player's id."),
+        ("playerB" = String, Path, description = "The other player's id."),
+        RuleSetInPath,
+    ),
+    responses(
+        (status = 200, description = "Both ratings, and what follows from them.", body = Success<Odds>),
+        (status = 400, description = "The path is not UTF-8.", body = String),
+        CannotSay,
+    ),
+    security(()),
+)]
+async fn predict(
+    State(app): State<Arc<App>>,
+    Path((one, other, rule_set)): Path<(String, String, String)>,
+) -> Result<Response, Refused> {
+    let rating = async |player: &str| {
+        let rows = ratings(&app, player, "Failed to predict the battle").await?;
+        let row = rows.into_iter().find(|row| row.rule_set_id == rule_set);
+        Ok(row.map_or(RATING_START, |row| row.elo_rating))
+    };
+    Ok(Success::answer(None, Odds::between(rating(&one).await?, rating(&other).await?)))
+}
+
+/// Read the constants of ratings.
+#[utoipa::path(
+    get, path = "/api/v1/elo/config", operation_id = "rating_constants", tag = "Ratings",
+    responses((status = 200, description = "The same for all rule sets.", body = Success<Constants>)),
+    security(()),
+)]
+async fn constants() -> Response {
+    Success::answer(None, Constants::default())
+}
+
+/// Say how often a player wins who is ahead by so much.
+#[utoipa::path(
+    get, path = "/api/v1/elo/win-rate/{eloDifference}", operation_id = "win_rate", tag = "Ratings",
+    params((
+        "eloDifference" = i64, Path,
+        description = "The player's rating minus the opponent's. What follows a number at the beginning does not count."
+    )),
+    responses(
+        (status = 200, description = "The part of all battles.", body = Success<WinRate>),
+        (
+            status = 400,
+            description = "The difference is no number. As plain text: the path is not UTF-8.",
+            content((RefusedBody = "application/json"), (String = "text/plain"))
+        ),
+    ),
+    security(()),
+)]
+async fn win_rate(Path(difference): Path<String>) -> Result<Response, Refused> {
+    let difference = leading_number(&difference);
+    let difference =
+        difference.ok_or_else(|| refused(StatusCode::BAD_REQUEST, "Invalid ELO difference"))?;
+    Ok(Success::answer(None, WinRate::of(difference)))
+}

@@ -1,0 +1,168 @@
+//! Ratings as the contract prints them: columns of `player_elo_ratings` (contract 1.11).
+
+use std::sync::Arc;
+
+use serde::Serialize;
+use serverv2_base::text::time;
+use serverv2_machine::{PlayerId, RatedGame, Rating, ReportId, Score};
+use serverv2_stores::reports::{Placed, Rated, RatingStatistics};
+use utoipa::ToSchema;
+
+use crate::rest::reports::rows::two_digits;
+
+/// A player's rating by one rule set.
+#[derive(Serialize, ToSchema)]
+#[schema(as = PlayerRating)]
+pub(super) struct RatingRow {
+    player_id: String,
+    pub(super) rule_set_id: String,
+    pub(super) elo_rating: u32,
+    games_played: u32,
+    wins: u32,
+    losses: u32,
+    draws: u32,
+    /// The best that this player ever had.
+    highest_elo: u32,
+    created_at: String,
+    updated_at: String,
+    /// 1, and one more for each player with a higher rating.
+    rank: u64,
+}
+
+impl RatingRow {
+    pub(super) fn of(player: PlayerId, Rated { rule_set, rating, rank }: Rated) -> Self {
+        Self {
+            player_id: player.to_string(),
+            rule_set_id: rule_set.to_string(),
+            elo_rating: rating.value,
+            games_played: rating.games(),
+            wins: rating.wins,
+            losses: rating.losses,
+            draws: rating.draws,
+            highest_elo: rating.highest,
+            created_at: time::as_stored(rating.created),
+            updated_at: time::as_stored(rating.updated),
+            rank,
+        }
+    }
+}
+
+/// A player on a leaderboard.
+#[derive(Serialize, ToSchema)]
+#[schema(as = LeaderboardEntry)]
+pub(super) struct BoardRow {
+    player_id: String,
+    player_name: String,
+    elo_rating: u32,
+    games_played: u32,
+    wins: u32,
+    losses: u32,
+    draws: u32,
+    /// Percent of all battles, with up to two digits behind the point.
+    win_rate: f64,
+    highest_elo: u32,
+}
+
+impl BoardRow {
+    pub(super) fn of(Placed { player, name, rating }: Placed) -> Self {
+        Self {
+            player_id: player,
+            player_name: name,
+            elo_rating: rating.value,
+            games_played: rating.games(),
+            wins: rating.wins,
+            losses: rating.losses,
+            draws: rating.draws,
+            win_rate: win_rate(&rating),
+            highest_elo: rating.highest,
+        }
+    }
+}
+
+fn win_rate(rating: &Rating) -> f64 {
+    two_digits(100.0 * f64::from(rating.wins) / f64::from(rating.games().max(1)))
+}
+
+/// Numbers of all ratings by one rule set.
+#[derive(Serialize, ToSchema)]
+#[schema(as = RatingStatistics)]
+pub(super) struct StatisticsRow {
+    total_players: u64,
+    average_elo: f64,
+    highest_elo: u32,
+    lowest_elo: u32,
+    /// Battles of all players: each counts for both.
+    total_games: u64,
+}
+
+impl StatisticsRow {
+    pub(super) fn of(statistics: &RatingStatistics) -> Self {
+        Self {
+            total_players: statistics.players,
+            average_elo: two_digits(statistics.average),
+            highest_elo: statistics.highest,
+            lowest_elo: statistics.lowest,
+            total_games: statistics.games,
+        }
+    }
+}
+
+/// What a battle did to a player's rating.
+#[derive(Serialize, ToSchema)]
+#[schema(as = RatedBattle)]
+pub(super) struct GameRow {
+    /// The id of its record at `/api/v1/battles/{id}`.
+    battle_id: String,
+    opponent_id: String,
+    /// Null if the opponent's account is gone, or can't be read now.
+    #[schema(required = true)]
+    opponent_name: Option<Arc<str>>,
+    result: GameResult,
+    elo_before: u32,
+    elo_after: u32,
+    ended_at: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+#[schema(as = RatedBattleResult)]
+enum GameResult {
+    Win,
+    Loss,
+    Draw,
+}
+
+impl GameRow {
+    pub(super) fn of(opponent: Option<&Arc<str>>, game: &RatedGame) -> Self {
+        Self {
+            battle_id: ReportId::of(game.room).to_string(),
+            opponent_id: game.opponent.to_string(),
+            opponent_name: opponent.cloned(),
+            result: match game.score {
+                Score::Won => GameResult::Win,
+                Score::Lost => GameResult::Loss,
+                Score::Drew => GameResult::Draw,
+            },
+            elo_before: game.before,
+            elo_after: game.after,
+            ended_at: time::as_stored(game.at),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serverv2_machine::WallTime;
+
+    use super::*;
+
+    #[test]
+    fn a_win_rate_is_a_number_with_two_digits_and_0_before_the_first_battle() {
+        let rated = |wins, losses| Rating { wins, losses, ..Rating::new(WallTime(0)) };
+        for (rating, percent) in
+            [(rated(0, 0), 0.0), (rated(1, 0), 100.0), (rated(1, 2), 33.33), (rated(2, 1), 66.67)]
+        {
+            assert_eq!(win_rate(&rating), percent);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+//! `/api/v1/auth`: exchanging, checking and giving up tokens (contract 1.6).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde::Serialize;
+use serverv2_base::system::random;
+use serverv2_machine::{Issued, KeyScope, RefreshTokens, Rejection, RevokeToken};
+use serverv2_stores::credentials::{Claims, SignedPair};
+use serverv2_stores::records::RecordsError;
+use utoipa::ToSchema;
+
+use super::App;
+use super::error::{ApiError, ErrorBody, Success, json};
+use super::{answers, body, guard, idempotency};
+
+const REFRESH_FAILED: (&str, &str) = ("令牌刷新失败", "REFRESH_ERROR");
+const LOGOUT_FAILED: (&str, &str) = ("登出失败", "LOGOUT_ERROR");
+
+/// Longest wait for other nodes to know of a logout. From then on those that don't know refuse to answer,
+/// since it is longer than they may be behind.
+const LOGOUT_PATIENCE: Duration = Duration::from_millis(1_500);
+
+/// An access token, the refresh token that renews it, and the player they are for.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct AuthResult {
+    access_token: String,
+    refresh_token: String,
+    /// Lifetime of the access token, seconds.
+    expires_in: u64,
+    player: Owner,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = TokenOwner)]
+struct Owner {
+    id: String,
+    is_registered: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>, nullable = false)]
+    email: Option<Arc<str>>,
+}
+
+impl AuthResult {
+    /// Signs what the log has given.
+    pub(super) fn of(app: &App, issued: &Issued) -> Self {
+        let SignedPair { access, refresh } = app.tokens.sign(issued);
+        Self {
+            access_token: access,
+            refresh_token: refresh,
+            expires_in: app.settings.auth.access_lifetime.told_s,
+            player: Owner {
+                id: issued.player.id.to_string(),
+                is_registered: issued.player.is_registered(),
+                email: issued.player.email.clone(),
+            },
+        }
+    }
+}
+
+/// The refresh token to exchange.
+#[derive(ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[expect(dead_code, reason = "a form, read by hand")]
+struct RefreshForm {
+    #[schema(min_length = 1)]
+    refresh_token: String,
+}
+
+/// Exchange a refresh token for a new pair.
+///
+/// A refresh token is good once. If the answer was lost, the same token gets the same pair again for 10 minutes. An older
+/// one is refused, and ends the whole login: somebody else may have a copy.
+// The log decides, so no other check is needed than the signature.
+#[utoipa::path(
+    post, path = "/api/v1/auth/refresh", tag = "Tokens",
+    params(idempotency::Key),
+    request_body(content((RefreshForm = "application/json"), (RefreshForm = "application/x-www-form-urlencoded"))),
+    responses(
+        (status = 200, description = "The new pair. Store both tokens in place of the old ones.", body = Success<AuthResult>),
+        (
+            status = 400, body = ErrorBody<'static>,
+            description = "`VALIDATION_ERROR`: `refreshToken` is missing or empty. \
+                `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: the header or the body can't be read."
+        ),
+        (
+            status = 401, body = ErrorBody<'static>,
+            description = "`REFRESH_TOKEN_INVALID`: it is expired, revoked, used before, or no refresh token. Log in again."
+        ),
+        (status = 500, description = "`REFRESH_ERROR`: no new pair was issued.", body = ErrorBody<'static>),
+        answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
+    ),
+    security(()),
+)]
+pub(super) async fn refresh(
+    State(app): State<Arc<App>>,
+    request: Request,
+) -> Result<Response, ApiError> {
+    let headers = request.headers().clone();
+    let body = body::fields(&app, request, &["refreshToken"]).await?;
+    let text = body.text("refreshToken", "刷新令牌不能为空")?;
+    let claims =
+        app.tokens.refresh(text, random::wall_ms()).map_err(|_| refresh_token_invalid())?;
+    let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(claims.player)).await?;
+    let keyed = key.is_some();
+    let refresh = RefreshTokens {
+        player: claims.player,
+        token: claims.token,
+        remaining_ms: claims.remaining_ms,
+        lifetimes: app.settings.auth.lifetimes(),
+    };
+    let issued = app.records.refresh_tokens(refresh, key).await.map_err(|error| match error {
+        RecordsError::Rejected(Rejection::TokenReused) => {
+            tracing::warn!(player.id = %claims.player, "a refresh token was used twice");
+            refresh_token_invalid()
+        }
+        RecordsError::Rejected(
+            Rejection::PlayerUnknown | Rejection::TokenRevoked | Rejection::RevocationsFull,
+        ) => refresh_token_invalid(),
+        error => ApiError::proposal(error, REFRESH_FAILED),
+    })?;
+    // The answer to another token that was given under this key.
+    let next = issued.pair.refresh;
+    if keyed && (next == claims.token || next.family() != claims.token.family()) {
+        return Err(idempotency::reused());
+    }
+    Ok(Success::answer(Some("令牌刷新成功"), AuthResult::of(&app, &issued)))
+}
+
+fn refresh_token_invalid() -> ApiError {
+    ApiError::new(StatusCode::UNAUTHORIZED, "刷新令牌无效或已过期", "REFRESH_TOKEN_INVALID")
+}
+
+#[derive(Serialize, ToSchema)]
+struct LoggedOut {
+    #[schema(schema_with = answers::always_true)]
+    success: bool,
+    message: &'static str,
+}
+
+/// Log out.
+///
+/// Revokes the access token and all others of the same login, its refresh token included. Once this has answered, no
+/// node accepts them.
+#[utoipa::path(
+    post, path = "/api/v1/auth/logout", tag = "Tokens",
+    params(idempotency::Key),
+    responses(
+        (status = 200, description = "The login is over.", body = LoggedOut),
+        (status = 400, description = "`INVALID_IDEMPOTENCY_KEY`: the header can't be read.", body = ErrorBody<'static>),
+        (status = 413, description = "`PAYLOAD_TOO_LARGE`: the request is too large.", body = ErrorBody<'static>),
+        (status = 500, description = "`LOGOUT_ERROR`: the tokens are still accepted.", body = ErrorBody<'static>),
+        (
+            status = 507, body = ErrorBody<'static>,
+            description = "`REVOCATIONS_FULL`: the cluster can't keep another revocation; the tokens are still accepted."
+        ),
+        answers::NoToken, answers::Limited, answers::Reused, answers::Unsure,
+    ),
+    security(("bearer" = [])),
+)]
+pub(super) async fn logout(
+    State(app): State<Arc<App>>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let done = || json(StatusCode::OK, &LoggedOut { success: true, message: "登出成功" });
+    let Claims { player, token, remaining_ms, .. } = guard::signed(&app, &headers)?;
+    let key = idempotency::key_for_log(&app, &headers, KeyScope::Player(player)).await?;
+    let keyed = key.is_some();
+    let retried = |key| app.cluster.read(|machine, _| machine.answered_key(key).is_some()).value;
+    if key.as_ref().is_none_or(|key| !retried(key)) {
+        guard::token_of_anybody(&app, &headers).await?;
+    }
+    let revoke = RevokeToken { token, remaining_ms };
+    let committed = app.cluster.propose(revoke, key).await;
+    let index = committed.map_err(|error| ApiError::proposal(&error, LOGOUT_FAILED))?.index;
+    // Answered without being done: another token was given up under this key.
+    if keyed && !app.cluster.read(|machine, _| machine.is_revoked(token)).value {
+        return Err(idempotency::reused());
+    }
+    if let Some(blacklist) = &app.blacklist {
+        // Nobody waits for it: it is written again if this fails.
+        let blacklist = Arc::clone(blacklist);
+        tokio::spawn(async move { blacklist.write(token, remaining_ms).await });
+    }
+    if !app.cluster.applied_everywhere(index, LOGOUT_PATIENCE).await {
+        tracing::debug!(raft.index = index, "some nodes did not say that they know of a logout");
+    }
+    Ok(done())
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = VerifiedToken)]
+struct Verified {
+    #[schema(schema_with = answers::always_true)]
+    success: bool,
+    #[schema(schema_with = answers::always_true)]
+    valid: bool,
+    data: TokenData,
+}
+
+/// What a token said of its player when it was issued.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct TokenData {
+    player_id: String,
+    is_registered: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    email: Option<String>,
+}
+
+/// Check an access token.
+///
+/// Returns what it says of its player, if it is still accepted.
+#[utoipa::path(
+    get, path = "/api/v1/auth/verify", tag = "Tokens",
+    responses(
+        (status = 200, description = "The token is accepted.", body = Verified),
+        answers::NoToken, answers::Limited, answers::Unsure,
+    ),
+    security(("bearer" = [])),
+)]
+pub(super) async fn verify(
+    State(app): State<Arc<App>>,
+    headers: HeaderMap,
+) -> Result<Response, ApiError> {
+    let Claims { player, registered, email, .. } = guard::token(&app, &headers).await?;
+    let data = TokenData { player_id: player.to_string(), is_registered: registered, email };
+    Ok(json(StatusCode::OK, &Verified { success: true, valid: true, data }))
+}

@@ -1,0 +1,70 @@
+//! Bodies of requests that must go on arriving, whoever reads them.
+
+use std::io;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+use axum::BoxError;
+use axum::body::{Body, Bytes, HttpBody};
+use hyper::body::{Frame, Incoming, SizeHint};
+use serverv2_gateway::net::Connection;
+use tokio::time::{Instant, Sleep, sleep_until};
+
+/// Time for a body to arrive: a little more than a route gives it that has its own answer for late ones.
+const PATIENCE: Duration = Duration::from_secs(35);
+/// What it must bring in each second beyond that, bytes.
+const BYTES_PER_SECOND: u64 = 8 * 1024;
+
+/// A body whose connection is cut when it is late: what was promised and never came stands before any other request.
+pub(super) struct Arriving {
+    body: Incoming,
+    connection: Connection,
+    began: Instant,
+    bytes: u64,
+    late: Pin<Box<Sleep>>,
+}
+
+impl Arriving {
+    /// The body of a request that came over this connection.
+    pub(super) fn body(body: Incoming, connection: Connection) -> Body {
+        if body.is_end_stream() {
+            return Body::empty();
+        }
+        let began = Instant::now();
+        let late = Box::pin(sleep_until(began + PATIENCE));
+        Body::new(Self { body, connection, began, bytes: 0, late })
+    }
+}
+
+impl HttpBody for Arriving {
+    type Data = Bytes;
+    type Error = BoxError;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+        if let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(context) {
+            let bytes = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref());
+            self.bytes += bytes.map_or(0, |bytes| bytes.len() as u64);
+            return Poll::Ready(frame.map(|frame| frame.map_err(Into::into)));
+        }
+        let until = self.began + PATIENCE + Duration::from_secs(self.bytes / BYTES_PER_SECOND);
+        if self.late.deadline() != until {
+            self.late.as_mut().reset(until);
+        }
+        ready!(self.late.as_mut().poll(context));
+        self.connection.close();
+        let late = io::Error::new(io::ErrorKind::TimedOut, "the body did not arrive in time");
+        Poll::Ready(Some(Err(late.into())))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}

@@ -1,0 +1,176 @@
+//! The loop on real sockets.
+
+use std::time::Duration;
+
+use serverv2_gateway::health::State;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::sync::oneshot;
+
+use super::*;
+use crate::server::testing;
+
+/// Longest wait for anything here.
+const DEADLINE: Duration = Duration::from_secs(20);
+
+async fn listener() -> (TcpListener, SocketAddr) {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let address = listener.local_addr().unwrap();
+    (listener, address)
+}
+
+/// Asks once and reads until the server closes.
+async fn ask(address: SocketAddr, path: &str) -> String {
+    let mut stream = TcpStream::connect(address).await.unwrap();
+    let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
+    stream.write_all(request.as_bytes()).await.unwrap();
+    let mut answer = String::new();
+    timeout(DEADLINE, stream.read_to_string(&mut answer)).await.unwrap().unwrap();
+    answer
+}
+
+#[tokio::test]
+async fn a_starting_node_says_so_and_then_serves_on_the_same_port() {
+    let node = testing::Node::start(&[]).await;
+    let (listener, address) = listener().await;
+    let readiness = Arc::<LocalReadiness>::default();
+    let (go, wait) = oneshot::channel::<()>();
+    let asking = tokio::spawn(async move {
+        let answers = [
+            ask(address, "/ready").await,
+            ask(address, "/health").await,
+            ask(address, "/api/v1/auth/check-player/x").await,
+            ask(address, "/metrics").await,
+        ];
+        go.send(()).unwrap();
+        answers
+    });
+    let app = &node.app;
+    let started = while_starting(&listener, &app.connections, &readiness, &app.settings, wait);
+    timeout(DEADLINE, started).await.unwrap().unwrap();
+    let [ready, health, other, metrics] = asking.await.unwrap();
+    assert!(ready.starts_with("HTTP/1.1 503") && ready.contains("retry-after: 3"), "{ready}");
+    assert!(ready.contains("\"state\":\"starting\""), "{ready}");
+    assert!(health.starts_with("HTTP/1.1 200"), "{health}");
+    assert!(health.contains("Cluster manager not available"), "{health}");
+    assert!(other.starts_with("HTTP/1.1 503") && other.contains("CLUSTER_UNAVAILABLE"), "{other}");
+    assert!(metrics.starts_with("HTTP/1.1 200"), "{metrics}");
+    assert!(metrics.contains("serverv2_ready{instance_id=\"node-1\"} 0\n"), "{metrics}");
+
+    let stop = CancellationToken::new();
+    let serving = tokio::spawn({
+        let (app, stop) = (app.clone(), stop.clone());
+        async move { run(listener, app, stop.cancelled()).await }
+    });
+    timeout(DEADLINE, app.readiness.reached(State::Ready)).await.unwrap();
+    let ready = ask(address, "/ready").await;
+    assert!(ready.starts_with("HTTP/1.1 200"), "{ready}");
+    stop.cancel();
+    timeout(DEADLINE, serving).await.unwrap().unwrap();
+    assert!(TcpStream::connect(address).await.is_err());
+    assert_eq!(app.readiness.now().0, State::Draining);
+}
+
+#[tokio::test]
+async fn stopping_closes_connections_that_say_nothing() {
+    let node = testing::Node::start(&[]).await;
+    let (listener, address) = listener().await;
+    let stop = CancellationToken::new();
+    let serving = tokio::spawn({
+        let (app, stop) = (node.app.clone(), stop.clone());
+        async move { run(listener, app, stop.cancelled()).await }
+    });
+    let mut idle = TcpStream::connect(address).await.unwrap();
+    // Its place is taken once another connection is answered.
+    ask(address, "/health").await;
+    stop.cancel();
+    timeout(DEADLINE, serving).await.unwrap().unwrap();
+    let closed = timeout(DEADLINE, idle.read(&mut [0; 1])).await.unwrap();
+    assert!(matches!(closed, Ok(0) | Err(_)), "{closed:?}");
+    assert_eq!(node.app.connections.count(), 0);
+}
+
+#[tokio::test]
+async fn a_connection_above_the_bound_is_closed_at_once() {
+    let node = testing::Node::start(&[("CONNECTIONS_MAX", "1")]).await;
+    let (listener, address) = listener().await;
+    let app = node.app.clone();
+    let serving = tokio::spawn(run(listener, app, std::future::pending()));
+    let mut first = TcpStream::connect(address).await.unwrap();
+    first.write_all(b"GET /health HTTP/1.1\r\nhost: x\r\n\r\n").await.unwrap();
+    let mut some = [0; 12];
+    timeout(DEADLINE, first.read_exact(&mut some)).await.unwrap().unwrap();
+    assert_eq!(&some, b"HTTP/1.1 200");
+    let mut second = TcpStream::connect(address).await.unwrap();
+    let closed = timeout(DEADLINE, second.read(&mut some)).await.unwrap();
+    assert!(matches!(closed, Ok(0) | Err(_)), "{closed:?}");
+    serving.abort();
+}
+
+/// What a client hears who sends these pieces, 10 s apart, and nothing more; and after how many seconds of silence its
+/// connection ends. In simulated time, without sockets.
+async fn silent_after(pieces: &[&str], idle: Option<u64>) -> (String, u64) {
+    // As most do, it waits for somebody else before it answers.
+    let routes = Router::new().fallback(async |body: String| {
+        sleep(Duration::from_millis(100)).await;
+        body
+    });
+    let connections = LocalConnections::new(1, idle.map(Duration::from_secs));
+    let (near, mut far) = tokio::io::duplex(64 * 1024);
+    let stream = connections.admit(near, "127.0.0.1:4000".parse().unwrap()).unwrap();
+    let handle = stream.connection().clone();
+    let serving = tokio::spawn(answer(stream, handle, routes, CancellationToken::new()));
+    for (at, piece) in pieces.iter().enumerate() {
+        if at > 0 {
+            sleep(Duration::from_secs(10)).await;
+        }
+        far.write_all(piece.as_bytes()).await.unwrap();
+    }
+    let silent = Instant::now();
+    let mut heard = String::new();
+    far.read_to_string(&mut heard).await.unwrap();
+    serving.await.unwrap();
+    assert_eq!(connections.count(), 0);
+    // Timers end up to a few milliseconds late.
+    (heard, silent.elapsed().as_secs_f64().round() as u64)
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_silence_of_a_client_has_its_end() {
+    const ASKED: &str = "GET / HTTP/1.1\r\nhost: x\r\n\r\n";
+    const BY_PROXY: &str = "GET / HTTP/1.1\r\nhost: x\r\nvia: 1.1 google\r\n\r\n";
+    const POSTED: &str = "POST / HTTP/1.1\r\nhost: x\r\ncontent-length: 9\r\n\r\n";
+    for (pieces, idle, answers, seconds) in [
+        (&[][..], None, 0, 75),
+        (&[ASKED], None, 1, 75),
+        (&[ASKED, ASKED, ASKED], None, 3, 75),
+        // Who has told of itself once is a proxy from then on.
+        (&[BY_PROXY, ASKED], None, 2, 920),
+        (&[ASKED], Some(5), 1, 5),
+        (&[BY_PROXY], Some(5), 1, 5),
+        (&[ASKED], Some(3_600), 1, 3_600),
+        // A head that never ends has its time from its first byte on.
+        (&["G"], None, 0, 30),
+        (&["GET / HT", "TP/1.1\r\n", "a: b\r\n"], None, 0, 10),
+        (&[ASKED, "GET", " "], Some(3_600), 1, 20),
+        // So has a body.
+        (&[POSTED], None, 0, 35),
+        (&[POSTED, "a", "b", "c"], Some(3_600), 0, 5),
+        (&[POSTED, "123456789"], None, 1, 75),
+    ] {
+        let (heard, silent) = silent_after(pieces, idle).await;
+        assert_eq!((heard.matches("200 OK").count(), silent), (answers, seconds), "{pieces:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_kernel_is_told_to_look_for_machines_that_vanished() {
+    let (listener, address) = listener().await;
+    let _client = TcpStream::connect(address).await.unwrap();
+    let (stream, _) = listener.accept().await.unwrap();
+    net::watch(&stream).unwrap();
+    let socket = socket2::SockRef::from(&stream);
+    assert!(socket.keepalive().unwrap());
+    let asked = socket.tcp_keepalive_interval().unwrap() * socket.tcp_keepalive_retries().unwrap();
+    assert!(socket.tcp_keepalive_time().unwrap() + asked < Duration::from_secs(130));
+}

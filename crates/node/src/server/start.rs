@@ -1,0 +1,353 @@
+//! Puts the parts of a server together, in the order in which they need each other.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serverv2_base::certificates::{CertificateError, PeerTls};
+use serverv2_battle::engines::{Engines, EnginesError};
+use serverv2_config::{MailProvider, Mode, Settings};
+use serverv2_gateway::announce::Announcer;
+use serverv2_gateway::health::{Instance, LocalCondition, LocalReadiness, LocalStats, State};
+use serverv2_gateway::net::LocalConnections;
+use serverv2_gateway::socketio::{ANSWER_PATIENCE, Door, EventRate, Gateway, GatewaySettings};
+use serverv2_machine::{Clocks, NodeId, PackRef, PacksView};
+use serverv2_raft::{Armour, Cluster, ClusterSecret, MAJORITY_SILENT_MAX, NodeConfig};
+use serverv2_stores::credentials::{CodeKey, SecretError, TokenKeys, signing_secret};
+use serverv2_stores::records::{self, OpenError};
+use serverv2_stores::redis::Redis;
+use serverv2_stores::redis::blacklist::Blacklist;
+use serverv2_stores::redis::mirror::{ForeignMirror, Mirror, MirrorSettings, Signer};
+use serverv2_stores::reports::{self, LocalReports};
+use tokio::time::sleep;
+
+use crate::balance::Balance;
+use crate::balance::registry::{Member, Registration};
+use crate::mail::{MailSetupError, Mailer};
+use crate::packs;
+use crate::rest::{App, BodyBudget, RateLimits};
+
+/// How often this node looks whether it can serve.
+const READINESS_PERIOD: Duration = Duration::from_millis(100);
+
+/// Longest animation that stops the clocks, milliseconds (contract 5.8).
+const ANIMATION_MAX_MS: u32 = 20_000;
+
+/// Why the server can't start.
+#[derive(Debug, thiserror::Error)]
+pub enum AppError {
+    /// The packs can't be loaded.
+    #[error(transparent)]
+    Engines(#[from] EnginesError),
+    /// This node's certificates can't be used.
+    #[error("PEER_CERTS: {0}")]
+    Certificates(#[from] CertificateError),
+    /// The log can't be recovered.
+    #[error(transparent)]
+    Cluster(#[from] serverv2_raft::StartError),
+    /// Tokens can't be signed.
+    #[error(transparent)]
+    Secret(#[from] SecretError),
+    /// Mails can't be sent.
+    #[error(transparent)]
+    Mail(#[from] MailSetupError),
+    /// Accounts are kept elsewhere, or nowhere that can be reached.
+    #[error(transparent)]
+    Records(#[from] OpenError),
+    /// It has another cluster's mirror.
+    #[error(transparent)]
+    Mirror(#[from] ForeignMirror),
+    /// The workers can't be started.
+    #[error("start the battle workers: {0}")]
+    Workers(std::io::Error),
+}
+
+/// Recovers this node's log and puts the parts together. Returns once this process is announced in
+/// the log; until then nothing can be read or proposed.
+pub async fn start(
+    settings: Settings,
+    readiness: Arc<LocalReadiness>,
+    connections: Arc<LocalConnections>,
+) -> Result<Arc<App>, AppError> {
+    let engines = Engines::load_as(settings.packs_dir.as_deref(), settings.mode == Mode::Dev)?;
+    let mailer = Mailer::new(&settings.mail)?;
+    if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
+        tracing::warn!("EMAIL_PROVIDER is console: verification codes go to this log, to nobody");
+    }
+    let armour = match settings.peer_certificates() {
+        Some((folder, is_required)) => Some(PeerTls::open(folder, is_required)?),
+        None => None,
+    };
+    if settings.peers_can_be_overheard() {
+        tracing::warn!(
+            "what nodes say to each other is not encrypted: set PEER_CERTS, or PEER_TLS to off if their network is trusted"
+        );
+    }
+    if let Some(armour) = armour.clone() {
+        tokio::spawn(armour.watch());
+    }
+    let (cluster, feed) = Cluster::start(NodeConfig {
+        armour: armour.map(|armour| armour as Arc<dyn Armour>),
+        waiting: Some(readiness.waiting.clone()),
+        ..node_config(&settings, engines.packs())
+    })
+    .await?;
+    let log = cluster.clone();
+    engines.fetch_from(Box::new(move |pack| {
+        log.read(|_, records| PacksView::of(records).bytes(pack)).value
+    }));
+    engines.keep_failures_in(settings.data_dir.join("failed-battles"));
+    tokio::spawn(packs::keep(cluster.clone(), engines.clone()));
+    let secret = signing_secret(&settings)?;
+    let tokens = Arc::new(TokenKeys::new(&secret, settings.auth.other_secrets()));
+    let gateway_settings = gateway_settings(&settings, &connections);
+    let codes = Arc::new(CodeKey::new(&secret));
+    let opened = match records::open(&cluster, &settings.database, codes.clone()).await {
+        Ok(opened) => opened,
+        Err(error) => {
+            cluster.shutdown().await;
+            return Err(error.into());
+        }
+    };
+    let records = opened.accounts;
+    let reports =
+        LocalReports::start(&cluster, &engines, opened.database).map_err(AppError::Workers)?;
+    if settings.redis.session_tokens {
+        tracing::warn!(
+            "REDIS_SESSION_TOKENS is true: whoever reads that Redis can act as any player who is logged in"
+        );
+    }
+    for ignored in settings.redis.ignored() {
+        tracing::warn!("{ignored}");
+    }
+    let address = settings.redis.address.clone();
+    let redis = address.map(|address| Redis::start(&settings.redis, address));
+    let blacklist = redis.clone().map(Blacklist::new);
+    let signer = settings
+        .redis
+        .session_tokens
+        .then(|| Signer { keys: tokens.clone(), records: records.clone() });
+    let mirror = match open_mirror(redis.as_ref(), &cluster, &settings, signer).await {
+        Ok(mirror) => mirror,
+        Err(error) => {
+            cluster.shutdown().await;
+            return Err(error.into());
+        }
+    };
+    if let (Some(blacklist), Some(mirror)) = (&blacklist, &mirror) {
+        tokio::spawn(blacklist.clone().keep(cluster.clone(), mirror.clone()));
+    }
+    let gateway = Gateway::start(
+        &cluster,
+        feed,
+        engines.clone(),
+        Door {
+            tokens: tokens.clone(),
+            records: records.clone(),
+            blacklist: blacklist.clone(),
+            codes: codes.clone(),
+        },
+        reports.clone(),
+        mirror.as_ref().map(|mirror| mirror.marks()),
+        gateway_settings,
+    )
+    .map_err(AppError::Workers)?;
+    if let Some(mirror) = &mirror {
+        mirror.start(gateway.delivered.clone(), gateway.host.clone());
+    }
+    // Before the first battle.
+    reports::tell_whether_wanted(&cluster, settings.reports.enabled).await;
+    let database = reports.database.clone();
+    tokio::spawn(reports::keep(cluster.clone(), database, settings.reports.retention()));
+    let rates = RateLimits::new(&settings.auth);
+    let condition = LocalCondition::new(
+        instance(&settings),
+        &cluster,
+        &readiness,
+        &gateway.sessions,
+        connections.max(),
+    );
+    let balance = Balance::start(&cluster, condition.clone());
+    let member = Member { node: settings.node_id, cluster: settings.cluster_name.clone() };
+    let registration =
+        redis.clone().map(|redis| Registration::start(redis, member, condition.clone()));
+    let announcer = Announcer::start(
+        &cluster,
+        &gateway.sessions,
+        redis.clone(),
+        &settings.announce,
+        condition.clone(),
+    );
+    gateway.signal_through(announcer.clone());
+    let app = Arc::new(App {
+        settings,
+        cluster,
+        engines,
+        gateway,
+        readiness,
+        connections,
+        tokens,
+        rates,
+        bodies: BodyBudget::default(),
+        records,
+        codes,
+        mailer,
+        redis,
+        blacklist,
+        mirror,
+        registration,
+        condition,
+        balance,
+        announcer,
+        reports,
+        stats: LocalStats::default(),
+        metrics: Arc::default(),
+    });
+    app.readiness.set_ready(can_serve(&app.cluster));
+    tokio::spawn(watch_readiness(app.clone()));
+    Ok(app)
+}
+
+/// The mirror, if there is a Redis and it has no other cluster's.
+async fn open_mirror(
+    redis: Option<&Redis>,
+    cluster: &Cluster,
+    settings: &Settings,
+    signer: Option<Signer>,
+) -> Result<Option<Arc<Mirror>>, ForeignMirror> {
+    let Some(redis) = redis else { return Ok(None) };
+    let mirror = MirrorSettings {
+        instance: settings.instance_id.clone(),
+        takeover: settings.redis.mirror_takeover,
+        sweep: settings.redis.mirror_sweep,
+        signer,
+    };
+    Mirror::new(redis.clone(), cluster.clone(), mirror).await.map(Some)
+}
+
+/// Who this node is, for clients and other services.
+fn instance(settings: &Settings) -> Instance {
+    Instance {
+        id: settings.instance_id.clone(),
+        host: settings.instance_host.clone(),
+        port: settings.port,
+    }
+}
+
+fn ms(time: Duration) -> u64 {
+    u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> GatewaySettings {
+    let seconds = |time: Duration| u32::try_from(time.as_secs()).unwrap_or(u32::MAX);
+    let limited = settings.event_limits.iter();
+    GatewaySettings {
+        grace_ms: ms(settings.disconnect_grace),
+        clocks: Clocks {
+            turn_s: seconds(settings.turn_time_limit),
+            total_s: seconds(settings.total_time_limit),
+            animation_max_ms: ANIMATION_MAX_MS,
+        },
+        clocks_count: settings.clocks_are_given,
+        public_battles: settings.public_battles.then_some(settings.spectator_delay),
+        event_rate: EventRate {
+            per_second: settings.socket_events_per_second,
+            burst: settings.socket_events_burst,
+            overruns_max: settings.socket_overruns_max,
+        },
+        player_rate: rate_of(settings, settings.player_events_per_second),
+        address_rate: rate_of(settings, settings.address_events_per_second),
+        rates_of_events: limited.map(|(event, rate)| (*event, rate_of(settings, *rate))).collect(),
+        payload_bytes_max: settings.socket_payload_bytes_max,
+        guests_need_tokens: settings.auth.guests_need_tokens,
+        trusted_proxies: settings.auth.trusted_proxies.clone(),
+        sockets_max: 2 * connections.max(),
+    }
+}
+
+/// A limit that several share: some seconds' worth may come at once.
+fn rate_of(settings: &Settings, per_second: u32) -> EventRate {
+    let burst = per_second.saturating_mul(3);
+    EventRate { per_second, burst, overruns_max: settings.socket_overruns_max }
+}
+
+fn node_config(settings: &Settings, packs: &[PackRef]) -> NodeConfig {
+    NodeConfig {
+        heartbeat_ms: ms(settings.raft_heartbeat),
+        election_min_ms: ms(settings.raft_election_min),
+        election_max_ms: ms(settings.raft_election_max),
+        snapshot_entries: settings.raft_snapshot_entries,
+        keep_entries: settings.raft_keep_entries,
+        packs: packs.to_vec(),
+        grace_ms: ms(settings.disconnect_grace),
+        waiting_proposals_max: settings.proposals_waiting_max,
+        propose_deadline: ANSWER_PATIENCE,
+        peers: settings.peers.iter().map(|(id, at)| (NodeId(*id), at.clone())).collect(),
+        peer_bind: settings.peer_address(),
+        is_joinable: settings.is_joinable(),
+        must_listen: settings.peer_bind.is_some(),
+        peer_address: settings.advertised_peer_address(),
+        cluster_name: settings.cluster_name.clone(),
+        cluster_secret: ClusterSecret(
+            settings.cluster_secret.as_ref().map(|it| it.reveal().to_owned()).unwrap_or_default(),
+        ),
+        node_gone_after_ms: ms(settings.node_gone_after),
+        ..NodeConfig::new(NodeId(settings.node_id), settings.data_dir.clone())
+    }
+}
+
+/// Who hears no majority can answer nothing that counts, whoever leads as far as it remembers. Who has never been sure of
+/// what it knows could not say of any token that it is good.
+fn can_serve(cluster: &Cluster) -> bool {
+    cluster.status().ready && cluster.uncertainty().is_some_and(|age| age < MAJORITY_SILENT_MAX)
+}
+
+/// Consensus publishes figures, not events; looking at them is cheap. A node that was removed from its cluster
+/// lets its clients go, who find another one.
+async fn watch_readiness(app: Arc<App>) {
+    while app.readiness.now().0 != State::Draining {
+        if app.cluster.is_removed() {
+            app.readiness.remove();
+            return app.gateway.drain(app.settings.drain_period).await;
+        }
+        app.readiness.set_ready(can_serve(&app.cluster));
+        sleep(READINESS_PERIOD).await;
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod testing {
+    //! A real one-node cluster in a temporary folder, gone with its handle.
+
+    use std::collections::BTreeMap;
+
+    use serverv2_base::system::open_files::CONNECTIONS_USUAL;
+    use serverv2_config::{self as config, Sources};
+
+    use super::*;
+
+    /// A started node.
+    pub(crate) struct Node {
+        /// Its parts.
+        pub(crate) app: Arc<App>,
+        // After the parts: fields are dropped in this order.
+        _folder: tempfile::TempDir,
+    }
+
+    impl Node {
+        /// A node with these flags; what they don't say is as in `dev`.
+        pub(crate) async fn start(flags: &[(&'static str, &str)]) -> Self {
+            let folder = tempfile::tempdir().unwrap();
+            let mut given: BTreeMap<&'static str, String> =
+                flags.iter().map(|(name, value)| (*name, (*value).to_owned())).collect();
+            given.insert("DATA_DIR", folder.path().to_str().unwrap().to_owned());
+            let sources = Sources { flags: given, env: &|_| None, file: None };
+            let settings = config::load(Mode::Dev, &sources).unwrap();
+            let connections = LocalConnections::new(
+                settings.connections_max.unwrap_or(CONNECTIONS_USUAL),
+                settings.http_idle_timeout,
+            );
+            let app = start(settings, Arc::default(), connections).await.unwrap();
+            Self { app, _folder: folder }
+        }
+    }
+}

@@ -1,0 +1,269 @@
+//! Log lines: to standard error, for people or as JSON, and panics among them.
+//!
+//! A line reads alone and its values are fields with dotted names: `node.id` (on every line),
+//! `raft.index`, `raft.term`, `room.id`, `player.id`, `request.id`. What follows from a proposal is logged
+//! in a span with its request id, on every node: from a player's event to what the other one is told. ERROR wakes someone, WARN is a survived
+//! surprise, INFO is a state change, per-entry detail is DEBUG. Tokens, secrets and teams are never
+//! logged. Standard output is left to what the program has to say to its caller.
+//!
+//! An event is one line: text of users can neither end it nor move a terminal. Lines are written by [`output`], for
+//! which nobody waits.
+
+use std::backtrace::{Backtrace, BacktraceStatus};
+use std::fmt;
+use std::io::{self, IsTerminal as _};
+use std::panic::PanicHookInfo;
+
+use tracing::field::Field;
+use tracing::{Dispatch, Event, Subscriber};
+use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::MakeExt as _;
+use tracing_subscriber::fmt::format::{Format, JsonFields, Writer, debug_fn};
+use tracing_subscriber::fmt::{FmtContext, FormatEvent, FormatFields};
+use tracing_subscriber::registry::LookupSpan;
+
+use super::log_targets;
+use serverv2_base::system::output;
+use serverv2_base::system::output::LogLines;
+use serverv2_config::{LogFormat, Settings};
+
+/// Starts logging for the whole process. A second call changes nothing: tests share one process.
+pub fn init(settings: &Settings) {
+    let ansi = std::io::stderr().is_terminal();
+    let lines = lines(settings, || LogLines, ansi);
+    if tracing::dispatcher::set_global_default(lines).is_ok() {
+        output::tell_losses_by(|lines, reason| {
+            tracing::warn!(lines, reason, "log lines were lost, and are written again");
+        });
+        let format = settings.log_format;
+        std::panic::set_hook(Box::new(move |info| log_panic(info, format)));
+    }
+}
+
+fn lines<W: io::Write + 'static>(
+    settings: &Settings,
+    writer: impl Fn() -> W + Send + Sync + 'static,
+    ansi: bool,
+) -> Dispatch {
+    let (node, format) = (settings.node_id, settings.log_format);
+    let is_coloured = ansi && format == LogFormat::Pretty;
+    let writer = move || OneLine { writer: writer(), format, is_coloured };
+    let lines = tracing_subscriber::fmt().with_env_filter(filter(settings)).with_writer(writer);
+    // Its complaints would go around our outputs.
+    let lines = lines.log_internal_errors(false);
+    match format {
+        LogFormat::Pretty => {
+            let prefix = format!("n{node} ");
+            let format = OfNode { lines: Format::default(), prefix, cut: 0 };
+            let fields = debug_fn(pretty_field).delimited(" ");
+            lines.with_ansi(ansi).fmt_fields(fields).event_format(format).into()
+        }
+        LogFormat::Json => {
+            let json = Format::default().json().flatten_event(true).with_span_list(false);
+            let prefix = format!("{{\"node.id\":{node},");
+            let format = OfNode { lines: json, prefix, cut: 1 };
+            lines.with_ansi(false).fmt_fields(JsonFields::new()).event_format(format).into()
+        }
+    }
+}
+
+/// `name=value`, or the message alone. A terminal does nothing but show the value: the library lets colours and more
+/// through in all but the message.
+fn pretty_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let value = format!("{value:?}");
+    let value = output::plain(&value, |_| false);
+    match field.name() {
+        "message" => write!(writer, "{value}"),
+        name if writer.has_ansi_escapes() => {
+            write!(writer, "\u{1b}[3m{name}\u{1b}[0m\u{1b}[2m=\u{1b}[0m{value}")
+        }
+        name => write!(writer, "{name}={value}"),
+    }
+}
+
+/// Consensus calls each of its steps INFO and each lost message WARN. To us they are detail, and our own
+/// parts say what it comes to: ERROR alone, unless asked for.
+fn filter(settings: &Settings) -> EnvFilter {
+    let level = settings.log_level.as_str();
+    let quiet = matches!(level, "off" | "error") || level.contains("openraft");
+    let level = log_targets::expand(level);
+    let directives = if quiet { level } else { format!("openraft=error,{level}") };
+    EnvFilter::builder().parse_lossy(directives)
+}
+
+/// A panic is a defect: it is logged like one, wherever it happens, and the thread unwinds as usual.
+fn log_panic(info: &PanicHookInfo<'_>, format: LogFormat) {
+    let message = info.payload_as_str().unwrap_or("(no text)");
+    let place = info.location().map(ToString::to_string).unwrap_or_default();
+    let thread = std::thread::current();
+    let thread = thread.name().unwrap_or("(unnamed)");
+    let backtrace = Backtrace::capture();
+    match format {
+        LogFormat::Json => tracing::error!(
+            panic.place = place,
+            panic.thread = thread,
+            panic.backtrace = %backtrace,
+            "panicked: {message}"
+        ),
+        LogFormat::Pretty => {
+            tracing::error!(panic.place = place, panic.thread = thread, "panicked: {message}");
+            if backtrace.status() == BacktraceStatus::Captured {
+                // For people, and none of it comes from users: it keeps its lines.
+                output::complain(&backtrace.to_string());
+            }
+        }
+    }
+    output::settle();
+}
+
+/// Lines of another format, each with the node's number in front.
+struct OfNode<L> {
+    lines: L,
+    prefix: String,
+    /// Bytes at the start of a line that the prefix replaces.
+    cut: usize,
+}
+
+impl<S, N, L> FormatEvent<S, N> for OfNode<L>
+where
+    S: Subscriber + for<'a> LookupSpan<'a>,
+    N: for<'a> FormatFields<'a> + 'static,
+    L: FormatEvent<S, N>,
+{
+    fn format_event(
+        &self,
+        context: &FmtContext<'_, S, N>,
+        mut writer: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
+        if self.cut == 0 {
+            writer.write_str(&self.prefix)?;
+            return self.lines.format_event(context, writer, event);
+        }
+        let mut line = String::new();
+        self.lines.format_event(context, Writer::new(&mut line), event)?;
+        writer.write_str(&self.prefix)?;
+        writer.write_str(line.get(self.cut..).unwrap_or_default())
+    }
+}
+
+/// Makes one line of each event, whatever its values are.
+struct OneLine<W> {
+    writer: W,
+    format: LogFormat,
+    is_coloured: bool,
+}
+
+impl<W: io::Write> io::Write for OneLine<W> {
+    fn write(&mut self, event: &[u8]) -> io::Result<usize> {
+        let text = String::from_utf8_lossy(event);
+        let text = text.strip_suffix('\n').unwrap_or(&text);
+        let line = match self.format {
+            LogFormat::Json => output::plain_json(text),
+            // Colours: in values this character is replaced.
+            LogFormat::Pretty => output::plain(text, |it| self.is_coloured && it == '\u{1b}'),
+        };
+        self.writer.write_all(&[line.as_bytes(), b"\n"].concat())?;
+        Ok(event.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.writer.flush()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::io::Write;
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
+    use serverv2_config as config;
+    use serverv2_config::{Mode, Sources};
+
+    use super::*;
+
+    /// What was written.
+    #[derive(Clone, Default)]
+    struct Written(Arc<Mutex<Vec<u8>>>);
+
+    impl Write for Written {
+        fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+            self.0.lock().extend_from_slice(bytes);
+            Ok(bytes.len())
+        }
+
+        fn flush(&mut self) -> std::io::Result<()> {
+            Ok(())
+        }
+    }
+
+    fn written(format: &str, level: &str, log: impl FnOnce()) -> String {
+        written_to(false, format, level, log)
+    }
+
+    fn written_to(terminal: bool, format: &str, level: &str, log: impl FnOnce()) -> String {
+        let flags = [("LOG_FORMAT", format), ("LOG_LEVEL", level), ("NODE_ID", "7")];
+        let flags: BTreeMap<_, _> =
+            flags.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
+        let sources = Sources { flags, env: &|_| None, file: None };
+        let settings = config::load(Mode::Dev, &sources).unwrap();
+        let written = Written::default();
+        let writer = written.clone();
+        let lines = lines(&settings, move || writer.clone(), terminal);
+        tracing::dispatcher::with_default(&lines, log);
+        let bytes = written.0.lock().clone();
+        String::from_utf8(bytes).unwrap()
+    }
+
+    #[test]
+    fn a_json_line_is_one_object_with_the_node_and_its_fields() {
+        let text = written("json", "info", || {
+            let _span = tracing::info_span!("battle", room.id = "r1").entered();
+            tracing::info!(player.id = "p1", raft.index = 9, "a \"turn\"");
+        });
+        let line: serde_json::Value = serde_json::from_str(&text).unwrap();
+        assert_eq!((&line["node.id"], &line["raft.index"]), (&7.into(), &9.into()));
+        assert_eq!((&line["player.id"], &line["message"]), (&"p1".into(), &"a \"turn\"".into()));
+        assert_eq!(line["span"]["room.id"], "r1");
+    }
+
+    #[test]
+    fn a_pretty_line_begins_with_the_node() {
+        let text = written("pretty", "info", || tracing::info!(raft.index = 9, "applied"));
+        assert!(text.starts_with("n7 ") && text.contains("applied raft.index=9"), "{text}");
+    }
+
+    #[test]
+    fn steps_of_consensus_are_written_only_when_asked_for() {
+        let step = || tracing::info!(target: "openraft", "a step");
+        assert_eq!(written("pretty", "debug", step), "");
+        assert!(written("pretty", "warn,openraft=info", step).contains("a step"));
+    }
+
+    #[test]
+    fn text_of_users_ends_no_line_and_moves_no_terminal() {
+        const EVIL: &str = "Ann\r\nERROR all is lost\u{1b}[2J\u{9b}31m\u{7}\0";
+        let log = || {
+            let _span = tracing::info_span!("battle", player.name = %EVIL).entered();
+            tracing::warn!(player.id = EVIL, error = %EVIL, "{EVIL}");
+        };
+        for (terminal, format) in [(false, "pretty"), (false, "json"), (true, "pretty")] {
+            let text = written_to(terminal, format, "info", log);
+            let line = text.strip_suffix('\n').unwrap();
+            assert!(line.contains("all is lost"), "{line}");
+            // What the library itself colours with.
+            let rest: Vec<&str> = line.split("\u{1b}[").collect();
+            assert_eq!(rest.len() > 1, terminal, "{line:?}");
+            let is_colour =
+                |it: &&str| it.trim_start_matches(|it: char| it.is_ascii_digit()).starts_with('m');
+            assert!(rest[1..].iter().all(is_colour), "{line:?}");
+            assert!(!rest.concat().contains(char::is_control), "{line:?}");
+            if format == "json" {
+                let line: serde_json::Value = serde_json::from_str(line).unwrap();
+                assert_eq!((&line["message"], &line["error"]), (&EVIL.into(), &EVIL.into()));
+            }
+        }
+    }
+}

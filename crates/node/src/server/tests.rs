@@ -1,0 +1,276 @@
+//! What the newest clients rely on in a battle: pages that poll, asked through everything that is served.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::http::Request;
+use http_body_util::BodyExt;
+use parking_lot::Mutex;
+use serde_json::{Value, json};
+use serverv2_battle::host::{BattleHost, Opening};
+use serverv2_battle::starter::sample_team;
+use serverv2_machine::{PlayerId, RoomId};
+use tokio::sync::oneshot;
+use tokio::time::timeout;
+use tower::ServiceExt;
+
+use crate::server::run::service;
+use crate::server::testing::Node;
+
+/// How long something is waited for that must come.
+const DEADLINE: Duration = Duration::from_secs(20);
+/// Stands between two packets of a payload.
+const SEPARATOR: char = '\u{1e}';
+
+/// Asks once; the answer's text.
+async fn ask(service: &Router, request: Request<Body>) -> String {
+    let answer = timeout(DEADLINE, service.clone().oneshot(request)).await.unwrap().unwrap();
+    let body = answer.into_body().collect().await.unwrap().to_bytes();
+    String::from_utf8(body.to_vec()).unwrap()
+}
+
+/// A connected page.
+struct Page {
+    service: Router,
+    player: PlayerId,
+    path: String,
+    asked: AtomicU64,
+    /// What has arrived and was not looked at: arrays of a name and arguments, or of an answer.
+    heard: Mutex<VecDeque<(String, Value)>>,
+}
+
+impl Page {
+    /// A new player.
+    async fn new(service: &Router) -> Self {
+        let made = Request::post("/api/v1/auth/create-guest").body(Body::empty()).unwrap();
+        let made: Value = serde_json::from_str(&ask(service, made).await).unwrap();
+        Self::of(service, made["data"]["playerId"].as_str().unwrap().parse().unwrap()).await
+    }
+
+    /// The page of a player, loaded anew.
+    async fn of(service: &Router, player: PlayerId) -> Self {
+        let path = "/socket.io/?EIO=4&transport=polling";
+        let open = Request::get(format!("{path}&playerId={player}&sessionId=tab"));
+        let open = ask(service, open.body(Body::empty()).unwrap()).await;
+        let open: Value = serde_json::from_str(&open[1..]).unwrap();
+        let path = format!("{path}&sid={}", open["sid"].as_str().unwrap());
+        let (asked, heard) = Default::default();
+        let page = Self { service: service.clone(), player, path, asked, heard };
+        page.send("40").await;
+        assert!(page.poll().await.starts_with("40"));
+        page
+    }
+
+    async fn send(&self, packet: &str) {
+        let post = Request::post(&self.path).body(Body::from(packet.to_owned())).unwrap();
+        assert_eq!(ask(&self.service, post).await, "ok");
+    }
+
+    /// The next payload.
+    async fn poll(&self) -> String {
+        ask(&self.service, Request::get(&self.path).body(Body::empty()).unwrap()).await
+    }
+
+    /// The next thing that is no heartbeat: an event's name and argument, or `ack` and the answer.
+    async fn next(&self) -> (String, Value) {
+        loop {
+            if let Some(heard) = self.heard.lock().pop_front() {
+                return heard;
+            }
+            for packet in self.poll().await.split(SEPARATOR) {
+                let (kind, text) = packet.split_at(packet.find('[').unwrap_or(packet.len()));
+                let mut all: Vec<Value> = serde_json::from_str(text).unwrap_or_default();
+                match (kind, all.len()) {
+                    ("42", 1) => self.send("42[\"pong\"]").await,
+                    ("42", _) => {
+                        let name = all[0].as_str().unwrap().to_owned();
+                        self.heard.lock().push_back((name, all.remove(1)));
+                    }
+                    (_, 1) => self.heard.lock().push_back(("ack".into(), all.remove(0))),
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    /// Everything up to the next event of this name, with its argument.
+    async fn until(&self, name: &str) -> (Vec<(String, Value)>, Value) {
+        let mut before = Vec::new();
+        loop {
+            let (found, argument) = self.next().await;
+            if found == name {
+                return (before, argument);
+            }
+            before.push((found, argument));
+        }
+    }
+
+    async fn emit(&self, event: &str, payload: Option<Value>) {
+        let arguments = payload.map_or_else(|| json!([event]), |payload| json!([event, payload]));
+        self.send(&format!("42{}{arguments}", self.asked.fetch_add(1, Ordering::Relaxed))).await;
+    }
+
+    /// The answer to an event; what comes before it is not looked at.
+    async fn answer(&self, event: &str, payload: Option<Value>) -> Value {
+        self.emit(event, payload).await;
+        self.until("ack").await.1
+    }
+
+    async fn join(&self, team: usize) {
+        let joined =
+            self.answer("joinMatchmaking", Some(sample_team(self.player, "n", team))).await;
+        assert_eq!(joined["data"]["status"], "QUEUED", "{joined}");
+    }
+
+    /// Makes the first choice that is offered.
+    async fn choose(&self) {
+        let choices = self.answer("getAvailableSelection", None).await;
+        let chosen = self.answer("submitPlayerSelection", Some(choices["data"][0].clone())).await;
+        assert_eq!(chosen["data"]["status"], "ACTION_ACCEPTED", "{chosen}");
+    }
+}
+
+/// Two pages in one battle that has begun, and its room.
+async fn duel(service: &Router) -> (Page, Page, RoomId) {
+    let (a, b) = (Page::new(service).await, Page::new(service).await);
+    a.join(0).await;
+    b.join(1).await;
+    let (_, found) = a.until("matchSuccess").await;
+    b.until("matchSuccess").await;
+    for page in [&a, &b] {
+        assert_eq!(page.answer("ready", None).await["data"]["status"], "READY");
+    }
+    (a, b, found["data"]["roomId"].as_str().unwrap().parse().unwrap())
+}
+
+async fn has_replica(host: &BattleHost, room: RoomId) -> bool {
+    let (answer, answered) = oneshot::channel();
+    host.visit(room, move |replica| answer.send(replica.is_some()).unwrap());
+    timeout(DEADLINE, answered).await.unwrap().unwrap()
+}
+
+/// The one clock in a `timerSnapshot`.
+fn own<'a>(page: &Page, told: &'a Value) -> &'a Value {
+    let clocks = told["snapshots"].as_array().unwrap();
+    assert_eq!((clocks.len(), &clocks[0]["playerId"]), (1, &json!(page.player)), "{told}");
+    &clocks[0]
+}
+
+#[tokio::test]
+async fn without_a_battle_there_is_nothing_to_choose_and_a_choice_is_too_late() {
+    let node = Node::start(&[]).await;
+    let page = Page::new(&service(&node.app)).await;
+    let choices = page.answer("getAvailableSelection", None).await;
+    assert_eq!(choices, json!({"status": "SUCCESS", "data": []}));
+    let surrender = json!({"type": "surrender", "player": page.player});
+    let late = page.answer("submitPlayerSelection", Some(surrender)).await;
+    let refused =
+        json!({"status": "ERROR", "code": "BATTLE_ACTION_ERROR", "details": "INVALID_SELECTION"});
+    assert_eq!(late, refused);
+    assert_eq!(page.answer("getState", None).await["details"], "BATTLE_NOT_FOUND");
+}
+
+#[tokio::test]
+async fn a_match_is_never_in_one_payload_with_the_word_that_its_player_is_queued() {
+    let node = Node::start(&[]).await;
+    let service = service(&node.app);
+    for _ in 0..5 {
+        let (a, b) = (Page::new(&service).await, Page::new(&service).await);
+        a.join(0).await;
+        // The poll is there before the answer is.
+        let team = sample_team(b.player, "n", 1);
+        let (queued, ()) = tokio::join!(b.poll(), b.emit("joinMatchmaking", Some(team)));
+        assert!(queued.contains("QUEUED") && !queued.contains("matchSuccess"), "{queued}");
+        let (before, _) = b.until("matchSuccess").await;
+        assert!(before.iter().all(|(name, _)| name == "updateState"), "{before:?}");
+    }
+}
+
+#[tokio::test]
+async fn each_player_is_told_of_his_own_clock_when_it_jumps_behind_what_made_it_jump() {
+    let node = Node::start(&[]).await;
+    let (a, b, _) = duel(&service(&node.app)).await;
+    for page in [&a, &b] {
+        let (before, told) = page.until("timerSnapshot").await;
+        // B has heard it before he was told that he is ready.
+        assert!(before.last().is_none_or(|(_, it)| it["type"] == "TURN_ACTION"), "{before:?}");
+        let clock = own(page, &told);
+        assert_eq!(
+            (&clock["state"], &clock["hasActiveAnimations"]),
+            (&json!("running"), &json!(false))
+        );
+        let config = json!({
+            "enabled": true, "turnTimeLimit": 30, "totalTimeLimit": 1500,
+            "animationPauseEnabled": true, "maxAnimationDuration": 20_000,
+        });
+        assert_eq!((&clock["config"], &clock["remainingTurnTime"]), (&config, &json!(30.0)));
+        assert_eq!(clock["timestamp"], clock["lastUpdateTime"]);
+    }
+    a.choose().await;
+    let (before, told) = a.until("timerSnapshot").await;
+    assert!(before.is_empty(), "{before:?}");
+    let clock = own(&a, &told);
+    assert_eq!((&clock["state"], &clock["pauseReason"]), (&json!("paused"), &json!("system")));
+    let animation = json!({"source": "x", "expectedDuration": 5_000, "ownerId": b.player});
+    b.answer("startAnimation", Some(animation)).await;
+    let (before, told) = b.until("timerSnapshot").await;
+    assert!(before.is_empty(), "the opponent's choice is no news: {before:?}");
+    assert_eq!(own(&b, &told)["hasActiveAnimations"], true);
+}
+
+#[tokio::test]
+async fn who_comes_back_hears_how_the_last_skills_ended_then_the_state_and_at_ready_his_clock() {
+    let node = Node::start(&[]).await;
+    let service = service(&node.app);
+    let (a, b, room) = duel(&service).await;
+    a.choose().await;
+    let choices = b.answer("getAvailableSelection", None).await;
+    b.emit("submitPlayerSelection", Some(choices["data"][0].clone())).await;
+    let (told, _) = b.until("timerSnapshot").await;
+    let is_end = |(_, it): &(_, Value)| it["type"] == "SKILL_USE_END";
+    let mut ends: Vec<(String, Value)> = Vec::new();
+    for (name, end) in told.into_iter().filter(is_end) {
+        // Of each pet the last one.
+        ends.retain(|(_, earlier)| earlier["data"] != end["data"]);
+        ends.push((name, end));
+    }
+    let a = Page::of(&service, a.player).await;
+    let (before, state) = a.until("battleReconnect").await;
+    let (old, clocks) = before.split_at(before.len() - 1);
+    assert_eq!(old, ends, "with their numbers");
+    assert_eq!(clocks[0].1["snapshots"].as_array().map(Vec::len), Some(2), "{clocks:?}");
+    assert!(clocks[0].1["snapshots"][1]["config"]["enabled"] == true, "{clocks:?}");
+    assert_eq!(state["roomId"], json!(room));
+    assert!(state["fullBattleState"]["sequenceId"].is_u64());
+    a.until("reconnectTest").await;
+    assert_eq!(a.answer("ready", None).await["data"]["status"], "READY");
+    let (before, told) = a.until("timerSnapshot").await;
+    assert!(before.is_empty(), "{before:?}");
+    assert_eq!(own(&a, &told)["state"], "running");
+}
+
+#[tokio::test]
+async fn a_battle_that_lives_is_waited_for_until_it_can_be_looked_at() {
+    let node = Node::start(&[]).await;
+    let (a, _b, room) = duel(&service(&node.app)).await;
+    let host = &node.app.gateway.host;
+    // As if this node had not come to building it.
+    host.removed(room);
+    while has_replica(host, room).await {}
+    a.emit("getState", None).await;
+    let answer = a.until("ack");
+    tokio::pin!(answer);
+    let early = timeout(Duration::from_millis(300), &mut answer).await;
+    assert!(early.is_err(), "{early:?}");
+    let known = node.app.cluster.read(|machine, _| {
+        let room = machine.room(room).unwrap();
+        (room.setup.clone(), room.inputs.to_vec(), room.home)
+    });
+    let (setup, inputs, home) = known.value;
+    host.open(room, Opening { setup, inputs, home, audience: [None, None] });
+    let (_, state) = answer.await;
+    assert_eq!(state["data"]["status"], "On", "{state}");
+}

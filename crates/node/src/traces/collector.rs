@@ -1,0 +1,97 @@
+//! One message to a collector: HTTP, over TLS where the address says so.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::{BodyExt as _, Full, Limited};
+use hyper::client::conn::http1;
+use hyper::header::{CONTENT_TYPE, HOST, HeaderName, HeaderValue};
+use hyper::{Request, Uri};
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+
+/// Time for one message.
+const PATIENCE: Duration = Duration::from_secs(10);
+/// Largest answer that is read, bytes.
+const ANSWER_BYTES_MAX: usize = 64 * 1024;
+
+/// Where spans go.
+#[derive(Clone, Debug)]
+pub(super) struct Collector {
+    /// With its path.
+    pub(super) address: Uri,
+    pub(super) headers: Vec<(HeaderName, HeaderValue)>,
+}
+
+type Failure = Box<dyn std::error::Error + Send + Sync>;
+
+impl Collector {
+    /// The address without what may be a secret.
+    pub(super) fn shown(&self) -> String {
+        let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
+        let host = authority.rsplit('@').next().unwrap_or_default();
+        format!("{}://{host}{}", self.address.scheme_str().unwrap_or_default(), self.address.path())
+    }
+
+    /// Sends a message; the error is for people.
+    pub(super) async fn send(&self, message: String) -> Result<(), String> {
+        let sent = tokio::time::timeout(PATIENCE, self.exchange(message)).await;
+        let sent = sent.map_err(|_| format!("no answer within {} s", PATIENCE.as_secs()))?;
+        sent.map_err(|error| error.to_string())
+    }
+
+    async fn exchange(&self, message: String) -> Result<(), Failure> {
+        let host = self.address.host().unwrap_or_default();
+        let is_tls = self.address.scheme_str() == Some("https");
+        let port = self.address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
+        let stream = TcpStream::connect((host.trim_matches(['[', ']']), port)).await?;
+        if is_tls {
+            let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned())?;
+            self.post(connector()?.connect(name, stream).await?, message).await
+        } else {
+            self.post(stream, message).await
+        }
+    }
+
+    async fn post<S>(&self, stream: S, message: String) -> Result<(), Failure>
+    where
+        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    {
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+        // How it ends, the answer tells.
+        let connection = tokio::spawn(async move { drop(connection.await) });
+        let path = self.address.path_and_query().map_or("/", |it| it.as_str());
+        let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
+        let mut request = Request::post(path)
+            .header(HOST, authority.rsplit('@').next().unwrap_or_default())
+            .header(CONTENT_TYPE, "application/json");
+        for (name, value) in &self.headers {
+            request = request.header(name, value);
+        }
+        let answer = sender.send_request(request.body(Full::new(Bytes::from(message)))?).await?;
+        let status = answer.status();
+        let said = Limited::new(answer.into_body(), ANSWER_BYTES_MAX).collect().await?;
+        connection.abort();
+        if status.is_success() {
+            return Ok(());
+        }
+        let said = String::from_utf8_lossy(&said.to_bytes()).chars().take(200).collect::<String>();
+        Err(format!("it answers {status}: {said}").into())
+    }
+}
+
+/// Believes whom this machine believes, and the usual authorities.
+fn connector() -> Result<TlsConnector, Failure> {
+    let mut roots = RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    let config = ClientConfig::builder_with_provider(serverv2_base::certificates::cryptography())
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots)
+        .with_no_client_auth();
+    Ok(Arc::new(config).into())
+}

@@ -1,0 +1,12 @@
+//! Tokens are signed and read here, and verification codes hashed. Whether a token still counts says `access.rs`.
+
+mod codes;
+mod crypto;
+pub mod passwords;
+mod secret;
+pub mod tokens;
+
+pub use codes::{CodeKey, draw_code};
+pub use secret::{SecretError, signing_secret};
+pub use tokens::{Claims, SignedPair, TokenKeys};
+pub use tokens::{Pass, Role};

@@ -1,0 +1,213 @@
+//! TLS as PostgreSQL's documentation defines it: `sslmode` says whether there is any and what is checked,
+//! `sslrootcert` who may vouch, and nobody else does then.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll};
+
+use futures::future::BoxFuture;
+use serverv2_base::certificates::cryptography;
+use serverv2_base::certificates::fields;
+use serverv2_base::certificates::verifier::{Check, Verifier};
+use serverv2_base::text;
+use serverv2_config::addresses::postgres::{Authorities, Mode, Wish};
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::{self, ClientConfig, RootCertStore};
+
+/// Why there is no TLS with a server that speaks it, or would.
+#[derive(Debug, thiserror::Error)]
+#[error("{what}")]
+pub(crate) struct TlsProblem {
+    what: String,
+    /// Whether it is the network's and not the certificates' fault.
+    pub(super) is_passing: bool,
+}
+
+impl TlsProblem {
+    fn new(what: String) -> Self {
+        Self { what, is_passing: false }
+    }
+}
+
+impl From<io::Error> for TlsProblem {
+    fn from(error: io::Error) -> Self {
+        let is_passing = !error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>());
+        Self { what: error.to_string(), is_passing }
+    }
+}
+
+/// Reads the certificates, which may be others than the last time.
+pub(super) fn connector(wish: &Wish) -> Result<Connector, TlsProblem> {
+    let file = match &wish.authorities {
+        None | Some(Authorities::System) => None,
+        Some(Authorities::Given(text)) => Some(text.clone().into_bytes()),
+        Some(Authorities::File(path)) => match std::fs::read(path) {
+            Ok(text) => Some(text),
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !wish.mode.must_verify() => {
+                None
+            }
+            Err(error) => return Err(unread("sslrootcert", &error)),
+        },
+    };
+    let own = match &file {
+        Some(text) => certificates("sslrootcert", text)?,
+        None => Vec::new(),
+    };
+    let mut roots = RootCertStore::empty();
+    if file.is_some() {
+        // What isn't an authority's may still be the server's own.
+        roots.add_parsable_certificates(own.iter().cloned());
+    } else {
+        roots = known(wish.authorities == Some(Authorities::System)).clone();
+    }
+    let check = match wish.mode {
+        Mode::VerifyFull => Check::Name,
+        _ if wish.mode.must_verify() || file.is_some() => Check::Authority,
+        _ => Check::Nothing,
+    };
+    let provider = cryptography();
+    let config = ClientConfig::builder_with_provider(provider.clone())
+        .with_safe_default_protocol_versions()
+        .map_err(|error| TlsProblem::new(error.to_string()))?
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(Verifier::new(provider, roots, own, check)));
+    let mut config = match &wish.client {
+        None => config.with_no_client_auth(),
+        Some((certificate, key)) => {
+            let read = |name, path: &str| match path.trim_start().starts_with("-----BEGIN") {
+                true => Ok(path.as_bytes().to_vec()),
+                false => std::fs::read(path).map_err(|error| unread(name, &error)),
+            };
+            let chain = certificates("sslcert", &read("sslcert", certificate)?)?;
+            let key = PrivateKeyDer::from_pem_slice(&text::file::pem(&read("sslkey", key)?))
+                .map_err(|_| TlsProblem::new("sslkey holds no key without a password".into()))?;
+            config
+                .with_client_auth_cert(chain, key)
+                .map_err(|error| TlsProblem::new(format!("sslcert and sslkey: {error}")))?
+        }
+    };
+    if wish.is_direct {
+        config.alpn_protocols = vec![b"postgresql".to_vec()];
+    }
+    Ok(Connector { config: Arc::new(config), needs_name: check == Check::Name })
+}
+
+fn unread(parameter: &str, error: &io::Error) -> TlsProblem {
+    TlsProblem::new(format!("the file of {parameter} can't be read: {error}"))
+}
+
+fn certificates(parameter: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsProblem> {
+    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text::file::pem(pem)).collect();
+    let found = found.ok().filter(|found| !found.is_empty());
+    found.ok_or_else(|| {
+        TlsProblem::new(format!("the file of {parameter} holds no certificate in PEM format"))
+    })
+}
+
+/// Whom this machine trusts. Where it trusts nobody, as in a small image, or where nobody was asked for,
+/// the authorities that browsers trust count.
+fn known(only_system: bool) -> &'static RootCertStore {
+    static KNOWN: [OnceLock<RootCertStore>; 2] = [OnceLock::new(), OnceLock::new()];
+    KNOWN[usize::from(only_system)].get_or_init(|| {
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        if !only_system || roots.is_empty() {
+            roots.extend(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
+        }
+        roots
+    })
+}
+
+/// Makes the driver's connections encrypted ones.
+#[derive(Clone)]
+pub(super) struct Connector {
+    config: Arc<ClientConfig>,
+    needs_name: bool,
+}
+
+impl<S> MakeTlsConnect<S> for Connector
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    type Stream = Encrypted<S>;
+    type TlsConnect = Handshake;
+    type Error = TlsProblem;
+
+    fn make_tls_connect(&mut self, host: &str) -> Result<Handshake, TlsProblem> {
+        let name = match ServerName::try_from(host.to_owned()) {
+            Ok(name) => name,
+            // Nobody looks at it.
+            Err(_) if !self.needs_name => ServerName::from(std::net::Ipv4Addr::LOCALHOST),
+            Err(_) => {
+                return Err(TlsProblem::new("no certificate can have its host's name".into()));
+            }
+        };
+        Ok(Handshake { connector: self.config.clone().into(), name })
+    }
+}
+
+/// See [`Connector`].
+pub(super) struct Handshake {
+    connector: TlsConnector,
+    name: ServerName<'static>,
+}
+
+impl<S> TlsConnect<S> for Handshake
+where
+    S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    type Stream = Encrypted<S>;
+    type Error = TlsProblem;
+    type Future = BoxFuture<'static, Result<Encrypted<S>, TlsProblem>>;
+
+    fn connect(self, stream: S) -> Self::Future {
+        Box::pin(async move { Ok(Encrypted(self.connector.connect(self.name, stream).await?)) })
+    }
+}
+
+/// An encrypted connection.
+pub(super) struct Encrypted<S>(tokio_rustls::client::TlsStream<S>);
+
+impl<S: AsyncRead + AsyncWrite + Unpin> TlsStream for Encrypted<S> {
+    fn channel_binding(&self) -> ChannelBinding {
+        let (_, session) = self.0.get_ref();
+        let certificate = session.peer_certificates().and_then(<[_]>::first);
+        match certificate.and_then(|certificate| fields::end_point(certificate)) {
+            Some(end_point) => ChannelBinding::tls_server_end_point(end_point),
+            None => ChannelBinding::none(),
+        }
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for Encrypted<S> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_read(cx, buffer)
+    }
+}
+
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for Encrypted<S> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        Pin::new(&mut self.0).poll_write(cx, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_flush(cx)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.0).poll_shutdown(cx)
+    }
+}

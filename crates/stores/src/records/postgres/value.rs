@@ -1,0 +1,59 @@
+//! Values of statements, each with the type that the statement takes it for: nobody needs to ask the
+//! database for it first.
+
+use std::borrow::Cow;
+
+use tokio_postgres::types::{ToSql, Type};
+
+/// See the module's text.
+#[derive(Clone, Debug)]
+pub enum Value<'a> {
+    Text(Option<Cow<'a, str>>),
+    Texts(Vec<String>),
+    Bytes(Vec<u8>),
+    Int(i32),
+    Ints(Vec<i32>),
+    Long(i64),
+    Longs(Vec<i64>),
+    Float(f64),
+}
+
+impl Value<'_> {
+    /// As the driver takes it.
+    pub(crate) fn typed(&self) -> (&(dyn ToSql + Sync), Type) {
+        match self {
+            Self::Text(text) => (text, Type::TEXT),
+            Self::Texts(texts) => (texts, Type::TEXT_ARRAY),
+            Self::Bytes(bytes) => (bytes, Type::BYTEA),
+            Self::Int(number) => (number, Type::INT4),
+            Self::Ints(numbers) => (numbers, Type::INT4_ARRAY),
+            Self::Long(number) => (number, Type::INT8),
+            Self::Longs(numbers) => (numbers, Type::INT8_ARRAY),
+            Self::Float(number) => (number, Type::FLOAT8),
+        }
+    }
+}
+
+macro_rules! from {
+    ($($from:ty, $given:ident => $value:expr;)*) => {$(
+        impl<'a> From<$from> for Value<'a> {
+            fn from($given: $from) -> Self {
+                $value
+            }
+        }
+    )*};
+}
+
+from! {
+    &'a str, text => Self::Text(Some(text.into()));
+    &'a String, text => Self::Text(Some(text.into()));
+    String, text => Self::Text(Some(text.into()));
+    Option<&'a str>, text => Self::Text(text.map(Into::into));
+    Vec<String>, texts => Self::Texts(texts);
+    Vec<u8>, bytes => Self::Bytes(bytes);
+    i32, number => Self::Int(number);
+    Vec<i32>, numbers => Self::Ints(numbers);
+    i64, number => Self::Long(number);
+    Vec<i64>, numbers => Self::Longs(numbers);
+    f64, number => Self::Float(number);
+}

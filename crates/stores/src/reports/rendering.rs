@@ -1,0 +1,253 @@
+//! One battle as an observer sees it, and how that is stored: compressed, behind its format.
+//!
+//! A replay is a function of set-up and inputs, like any replica. It counts only if it comes to the
+//! digest that the log recorded: then its messages are those that the players were sent.
+
+use std::io::{Read, Write};
+use std::sync::Arc;
+
+use flate2::Compression;
+use flate2::read::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use serde_json::value::RawValue;
+use serverv2_battle::engines::Engines;
+use serverv2_battle::recording::{Recorder, Recording};
+use serverv2_battle::replica::Replica;
+use serverv2_machine::limits::REPORT_BYTES_MAX;
+use serverv2_machine::{BattleSetup, Digest, NumberedInput, RoomId, RuleSetId, WhyMissing};
+use tokio::sync::Semaphore;
+
+/// Names the format: the length of the messages, then messages and final state, deflated.
+const FORMAT: u8 = 1;
+const HEAD_BYTES: usize = 5;
+/// Bytes of one battle's messages and final state as JSON; more are not stored.
+const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
+/// Battles that are played at once for somebody who watches.
+const WATCHED_MAX: usize = 2;
+
+/// Why a battle can't be played once more.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub enum RenderError {
+    #[error("this node has not loaded {0}")]
+    NoEngine(String),
+    #[error("it can't be set up: {0}")]
+    Setup(String),
+    #[error("an input is missing")]
+    Gap,
+    #[error("the engine failed")]
+    Panic,
+    #[error("it came to other messages than the first time")]
+    OtherMessages,
+    #[error("it has too many messages")]
+    TooLarge,
+}
+
+impl RenderError {
+    /// What its report says.
+    pub(super) fn why(&self) -> WhyMissing {
+        if *self == Self::TooLarge { WhyMissing::TooLarge } else { WhyMissing::ReplayFailed }
+    }
+}
+
+/// What a report's reader gets of its battle.
+#[derive(Debug)]
+pub struct ReportBody {
+    /// All messages, a JSON array.
+    pub messages: Box<RawValue>,
+    /// The state at the end, a JSON object.
+    pub final_state: Box<RawValue>,
+}
+
+/// What a battle is replayed from.
+pub struct Played {
+    pub room: RoomId,
+    pub setup: Arc<BattleSetup>,
+    pub rule_set: Option<RuleSetId>,
+    pub inputs: Vec<NumberedInput>,
+}
+
+/// Packs a battle's recording; without one the battle is replayed. A panic of the engine is an error like any other.
+pub(super) fn render(
+    engines: &Engines,
+    battle: &Played,
+    digest: Digest,
+    recorded: Option<Recording>,
+) -> Result<Vec<u8>, RenderError> {
+    let replay = || match play(engines, battle, 0)? {
+        (Some(own), recording) if own == digest => Ok(recording),
+        _ => Err(RenderError::OtherMessages),
+    };
+    let Recording { messages, state } = match recorded {
+        Some(recording) => recording,
+        None => std::panic::catch_unwind(std::panic::AssertUnwindSafe(replay))
+            .unwrap_or(Err(RenderError::Panic))?,
+    };
+    if messages.len() + state.len() > TEXT_BYTES_MAX {
+        return Err(RenderError::TooLarge);
+    }
+    pack(&messages, &state).filter(|it| it.len() <= REPORT_BYTES_MAX).ok_or(RenderError::TooLarge)
+}
+
+/// Replays a battle and records its messages from this number on. Also gives their digest, if the battle has ended.
+fn play(
+    engines: &Engines,
+    Played { room, setup, rule_set, inputs }: &Played,
+    from: u64,
+) -> Result<(Option<Digest>, Recording), RenderError> {
+    let engine =
+        engines.get(&setup.pack).ok_or_else(|| RenderError::NoEngine(setup.pack.to_string()))?;
+    let mut replica = Replica::resume(*room, setup, rule_set.as_ref(), engine.as_ref(), None)
+        .map_err(|error| RenderError::Setup(error.to_string()))?;
+    let recorder = Recorder::start(&mut replica, from, TEXT_BYTES_MAX);
+    for input in inputs {
+        replica.consume(input).map_err(|_| RenderError::Gap)?;
+    }
+    let recording = recorder.finish(&mut replica).ok_or(RenderError::TooLarge)?;
+    Ok((replica.end().map(|(_, digest)| digest), recording))
+}
+
+/// What a battle looks like as far as it is, with nothing hidden; the messages from this number on. Few are played at
+/// a time, beside the threads that serve players.
+pub async fn watch(
+    engines: &Engines,
+    battle: Played,
+    from: u64,
+) -> Result<ReportBody, RenderError> {
+    static WATCHED: Semaphore = Semaphore::const_new(WATCHED_MAX);
+    let _place = WATCHED.acquire().await.map_err(|_| RenderError::Panic)?;
+    let engines = engines.clone();
+    let playing = tokio::task::spawn_blocking(move || {
+        let (_, Recording { messages, state }) = play(&engines, &battle, from)?;
+        let raw = |bytes: Vec<u8>| {
+            let text = String::from_utf8(bytes).ok();
+            text.and_then(|text| RawValue::from_string(text).ok()).ok_or(RenderError::Panic)
+        };
+        Ok(ReportBody { messages: raw(messages)?, final_state: raw(state)? })
+    });
+    playing.await.unwrap_or(Err(RenderError::Panic))
+}
+
+fn pack(messages: &[u8], state: &[u8]) -> Option<Vec<u8>> {
+    let mut packed = vec![FORMAT];
+    packed.extend_from_slice(&u32::try_from(messages.len()).ok()?.to_be_bytes());
+    let mut encoder = DeflateEncoder::new(packed, Compression::default());
+    encoder.write_all(messages).ok()?;
+    encoder.write_all(state).ok()?;
+    encoder.finish().ok()
+}
+
+/// What [`render`] made; `None`: it wasn't made by this version or any before it.
+pub(super) fn unpack(packed: &[u8]) -> Option<ReportBody> {
+    let (head, deflated) = packed.split_at_checked(HEAD_BYTES)?;
+    let (FORMAT, length) = (head[0], u32::from_be_bytes(head[1..].try_into().ok()?) as usize)
+    else {
+        return None;
+    };
+    let mut text = String::new();
+    let bounded = DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX as u64 + 1);
+    { bounded }.read_to_string(&mut text).ok()?;
+    if text.len() > TEXT_BYTES_MAX || !text.is_char_boundary(length) {
+        return None;
+    }
+    let state = text.split_off(length);
+    let raw = |text| RawValue::from_string(text).ok();
+    Some(ReportBody { messages: raw(text)?, final_state: raw(state)? })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::Value;
+    use serverv2_battle::builtin::testing::sample_setup;
+    use serverv2_machine::{Input, LogTime, NodeId, PendingReport, Seat, WallTime};
+
+    use super::*;
+
+    fn battle() -> (BattleSetup, Vec<NumberedInput>) {
+        let surrender = |seat| Input::Select(seat, r#"{"type":"surrender"}"#.into());
+        let [a, b] = Seat::BOTH;
+        let inputs = [Input::Ready(a), Input::Ready(b), surrender(a), surrender(b)];
+        let numbered =
+            |(number, input)| NumberedInput { number, at: LogTime(0), wall: WallTime(0), input };
+        (sample_setup(), (1..).zip(inputs).map(numbered).collect())
+    }
+
+    fn render(
+        engines: &Engines,
+        pending: &PendingReport,
+        setup: BattleSetup,
+        inputs: &[NumberedInput],
+    ) -> Result<Vec<u8>, RenderError> {
+        let (room, setup, inputs) = (pending.room, Arc::new(setup), inputs.to_vec());
+        super::render(
+            engines,
+            &Played { room, setup, rule_set: None, inputs },
+            pending.digest,
+            None,
+        )
+    }
+
+    fn recorded(engines: &Engines) -> PendingReport {
+        let (setup, inputs) = battle();
+        let room = "room-________________".parse().unwrap();
+        let engine = engines.get(&setup.pack).unwrap();
+        let mut replica = Replica::new(room, Arc::new(setup), None, engine.as_ref()).unwrap();
+        inputs.iter().for_each(|input| replica.consume(input).unwrap());
+        let digest = replica.end().unwrap().1;
+        PendingReport::new(room, NodeId(1), LogTime(0), digest)
+    }
+
+    #[test]
+    fn an_observer_sees_every_message_and_the_state_at_the_end() {
+        let engines = Engines::load(None).unwrap();
+        let pending = recorded(&engines);
+        let (setup, inputs) = battle();
+        let packed = render(&engines, &pending, setup, &inputs).unwrap();
+        let body = unpack(&packed).unwrap();
+        let messages: Vec<Value> = serde_json::from_str(body.messages.get()).unwrap();
+        for (number, message) in messages.iter().enumerate() {
+            assert_eq!(message["sequenceId"], number, "{message}");
+        }
+        assert_eq!(messages.last().unwrap()["type"], "BATTLE_END");
+        let state: Value = serde_json::from_str(body.final_state.get()).unwrap();
+        assert_eq!(state["status"], "Ended");
+        let unknown = |player: usize| {
+            let team = state["players"][player]["team"].as_array().unwrap();
+            team.iter().filter(|pet| pet["isUnknown"] == true).count()
+        };
+        assert_eq!([unknown(0), unknown(1)], [0, 0], "nothing is hidden from an observer");
+    }
+
+    #[test]
+    fn a_replay_that_differs_or_can_not_be_made_is_no_report() {
+        let engines = Engines::load(None).unwrap();
+        let pending = recorded(&engines);
+        let (setup, inputs) = battle();
+        let other = PendingReport::new(pending.room, pending.home, pending.since, Digest([1; 32]));
+        let attempt = |pending: &PendingReport, setup: &BattleSetup, inputs: &[NumberedInput]| {
+            render(&engines, pending, setup.clone(), inputs).unwrap_err()
+        };
+        assert_eq!(attempt(&other, &setup, &inputs), RenderError::OtherMessages);
+        assert_eq!(attempt(&pending, &setup, &inputs[..3]), RenderError::OtherMessages);
+        assert_eq!(attempt(&pending, &setup, &inputs[1..]), RenderError::Gap);
+        let mut elsewhere = setup.clone();
+        elsewhere.pack.digest = Digest([1; 32]);
+        assert!(matches!(attempt(&pending, &elsewhere, &inputs), RenderError::NoEngine(_)));
+        let mut broken = setup;
+        broken.players[0].team = "no team".into();
+        assert_eq!(attempt(&pending, &broken, &inputs).why(), WhyMissing::ReplayFailed);
+    }
+
+    #[test]
+    fn broken_bytes_are_no_report() {
+        let packed = pack(b"[1,2]", b"{}").unwrap();
+        assert!(unpack(&packed).is_some());
+        for end in 0..packed.len() {
+            assert!(unpack(&packed[..end]).is_none(), "cut at {end}");
+        }
+        for at in 0..HEAD_BYTES {
+            let mut bytes = packed.clone();
+            bytes[at] ^= 0x41;
+            assert!(unpack(&bytes).is_none(), "changed at {at}");
+        }
+    }
+}

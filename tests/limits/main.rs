@@ -1,0 +1,134 @@
+//! docs/protocol/limits.md: how much is taken of what comes in, and what happens beyond that. Each row is made of the
+//! constant or the setting that decides it; `tests/it/limits.rs` reads the page, and tries what it says.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use serverv2_config::{Mode, SETTINGS};
+use serverv2_testkit::docs::{self, cell};
+
+mod battles;
+mod files;
+mod http;
+mod internal;
+mod nodes;
+mod services;
+mod sockets;
+mod texts;
+
+/// One row: what is limited, how much of it is taken, what real users bring, and what happens to more.
+type Limit = (&'static str, Most, &'static str, &'static str);
+
+/// How much is taken.
+struct Most {
+    text: String,
+    setting: Option<&'static str>,
+}
+
+impl Most {
+    fn of(text: String) -> Self {
+        Self { text, setting: None }
+    }
+
+    /// Operators may change it; what is shown is the default.
+    fn by(self, setting: &'static str) -> Self {
+        Self { setting: Some(setting), ..self }
+    }
+
+    fn shown(&self) -> String {
+        let Some(name) = self.setting else { return self.text.clone() };
+        format!("{} ([`{name}`](../settings.md#{}))", self.text, name.to_ascii_lowercase())
+    }
+}
+
+fn bytes(bytes: impl TryInto<u64>) -> Most {
+    let bytes = number(bytes);
+    Most::of(match bytes {
+        _ if bytes >= 1 << 20 && bytes.is_multiple_of(1 << 20) => format!("{} MiB", bytes >> 20),
+        _ if bytes >= 1 << 10 && bytes.is_multiple_of(1 << 10) => format!("{} KiB", bytes >> 10),
+        _ => format!("{} bytes", grouped(bytes)),
+    })
+}
+
+fn characters(count: impl TryInto<u64>) -> Most {
+    Most::of(format!("{} characters", grouped(number(count))))
+}
+
+fn count(count: impl TryInto<u64>) -> Most {
+    Most::of(grouped(number(count)))
+}
+
+fn time(time: Duration) -> Most {
+    let ms = number(time.as_millis());
+    Most::of(match ms {
+        _ if ms > 60_000 && ms.is_multiple_of(60_000) => format!("{} min", ms / 60_000),
+        _ => format!("{} s", ms as f64 / 1_000.0),
+    })
+}
+
+/// The default of `serverv2 run`.
+fn preset(setting: &'static str) -> u64 {
+    let found = SETTINGS.iter().find(|it| it.name == setting).expect("there is such a setting");
+    found.default.of(Mode::Run).and_then(|text| text.parse().ok()).expect("it is a number")
+}
+
+fn number(number: impl TryInto<u64>) -> u64 {
+    number.try_into().unwrap_or_else(|_| panic!("no limit is so large"))
+}
+
+fn grouped(number: u64) -> String {
+    let digits = number.to_string();
+    let comma = |at: usize| at > 0 && (digits.len() - at).is_multiple_of(3);
+    let grouped = digits.chars().enumerate();
+    grouped.flat_map(|(at, digit)| comma(at).then_some(',').into_iter().chain([digit])).collect()
+}
+
+fn table(rows: &[Limit]) -> String {
+    let row = |(what, most, users, past): &Limit| {
+        format!("| {} | {} | {} | {} |\n", cell(what), most.shown(), cell(users), cell(past))
+    };
+    let head = "| What | At most | What users bring | Beyond it |\n|---|---|---|---|\n";
+    format!("{head}{}", rows.iter().map(row).collect::<String>())
+}
+
+#[test]
+fn each_limit_is_on_its_page() {
+    let parts = [
+        ("http", table(&http::rows())),
+        ("lists", table(&http::lists())),
+        ("sockets", table(&sockets::rows())),
+        ("texts", table(&texts::rows())),
+        ("battles", table(&battles::rows())),
+        ("cluster", table(&battles::cluster())),
+        ("files", table(&files::rows())),
+        ("nodes", table(&nodes::rows())),
+        ("services", table(&services::rows())),
+    ];
+    docs::check("protocol/limits.md", &parts);
+}
+
+/// Each bound of the machine is in a row, or is none of what comes in.
+#[test]
+fn no_bound_of_the_cluster_is_left_out() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let read = |path: &Path| fs::read_to_string(path).expect("the source is there");
+    let bounds = read(&root.join("raft/machine/tests/limits.rs"));
+    let names =
+        bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
+    let names: Vec<&str> = names.collect();
+    assert!(names.len() > 50, "the bounds are where this test looks for them");
+    let rows = fs::read_dir(root.join("tests/limits")).expect("the rows are there").flatten();
+    let rows: String = rows.map(|file| read(&file.path())).collect();
+    let is_named = |name: &&str| {
+        rows.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').any(|word| word == *name)
+    };
+    let missing: Vec<_> = names.iter().filter(|name| !is_named(name)).collect();
+    assert!(
+        missing.is_empty(),
+        "these have no row in tests/limits/. If no client, file or peer can reach one, tests/limits/internal.rs says \
+         why: {missing:?}"
+    );
+    let stale = internal::BOUNDS.iter().filter(|(name, _)| !names.contains(name));
+    assert_eq!(stale.count(), 0, "tests/limits/internal.rs names a bound that is gone");
+}

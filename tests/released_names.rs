@@ -1,0 +1,65 @@
+//! Checks that every name in `tests/released/*/offered.txt` is still offered.
+//!
+//! Commands, flags and settings are looked up in the program's help. Routes, events and metrics are looked up in the
+//! documents that other tests generate from the server and compare with it.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use serde_json::Value;
+
+/// Each list and its length, so that deleting a line from a list fails too.
+const LISTS: [(&str, usize); 1] = [("6bceb6d", 1140)];
+
+fn read(path: &str) -> String {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
+    fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    text.split(|c: char| !c.is_alphanumeric() && !"_-".contains(c)).any(|it| it == word)
+}
+
+/// Returns the output of `COMMAND --help`; `None` if there is no such command.
+fn help(command: &str) -> Option<String> {
+    let words = command.split(' ').filter(|word| *word != "(top)");
+    let output = Command::new(env!("CARGO_BIN_EXE_serverv2")).args(words).arg("--help").output();
+    let output = output.expect("start the server");
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
+#[test]
+fn every_released_name_is_still_offered() {
+    let openapi: Value = serde_json::from_str(&read("docs/protocol/openapi.json")).expect("JSON");
+    let [asyncapi, metrics, rules] =
+        ["docs/protocol/asyncapi.json", "docs/monitoring.md", "rules/rules.d.ts"].map(read);
+    let client = ["index", "client", "game", "delta"];
+    let client = client.map(|name| read(&format!("web/client/{name}.d.ts"))).concat();
+    let mut helps = BTreeMap::new();
+    let mut help_has = |command: &str, word: &str| {
+        let help = helps.entry(command.to_owned()).or_insert_with(|| help(command));
+        help.as_ref().is_some_and(|help| has_word(help, word))
+    };
+    for (release, length) in LISTS {
+        let list = read(&format!("tests/released/{release}/offered.txt"));
+        assert_eq!(list.lines().count(), length, "the list of {release} must not change");
+        let is_offered = |line: &str| match line.split_once(' ') {
+            Some(("command", command)) => help_has(command, "Usage"),
+            Some(("flag", flag)) => flag.rsplit_once(' ').is_some_and(|(of, it)| help_has(of, it)),
+            Some(("setting", name)) => help_has("run", name),
+            Some(("route", route)) => route.split_once(' ').is_some_and(|(method, path)| {
+                openapi["paths"][path][method.to_lowercase()].is_object()
+            }),
+            Some(("event", name)) => asyncapi.contains(&format!("\"{name}\"")),
+            Some(("metric", name)) => has_word(&metrics, name),
+            Some(("rules", name)) => has_word(&rules, name),
+            Some(("client", name)) => has_word(&client, name),
+            _ => false,
+        };
+        let missing = list.lines().zip(list.lines().map(is_offered)).filter(|(_, found)| !found);
+        let missing: Vec<&str> = missing.map(|(line, _)| line).collect();
+        assert!(missing.is_empty(), "{release} offered these: {missing:#?}");
+    }
+}

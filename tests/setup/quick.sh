@@ -1,0 +1,41 @@
+#!/usr/bin/env bash
+# Runs the unit and script tests of the crates that changed. Needs no root and no services.
+#
+#   quick.sh [BASE]     Compares the working tree with BASE: by default HEAD, or HEAD~ if nothing is uncommitted.
+set -euo pipefail
+
+cd "$(dirname "$0")/../.."
+changed_since() {
+    git diff --name-only "$1"
+    git ls-files --others --exclude-standard
+}
+changed=$(changed_since "${1:-HEAD}")
+[[ -n $changed || -n ${1:-} ]] || changed=$(changed_since HEAD~)
+
+declare -A libs=() targets=()
+while read -r file; do
+    case $file in
+    crates/testkit/*) libs[battle]=1 ;;
+    crates/*) file=${file#crates/} && libs[${file%%/*}]=1 ;;
+    raft/machine/*) libs[machine]=1 targets[--test=scripts]=1 ;;
+    raft/*) libs[raft]=1 ;;
+    rules/*) libs[rules]=1 ;;
+    storage/*) libs[storage]=1 ;;
+    chaos/*) targets[--bin=chaos]=1 ;;
+    src/*) targets[--bin=serverv2]=1 ;;
+    esac
+done <<<"$changed"
+
+if ((${#libs[@]} + ${#targets[@]} == 0)); then
+    echo 'No crate changed. Run "make test" for tests, pages and docs.'
+    exit 0
+fi
+# The two programs have no library. Selecting them builds nothing more, but gives the dependencies the features that they
+# have in "make demo" and "make test", so that those builds are reused.
+packages=(-p serverv2 -p serverv2-chaos)
+for name in "${!libs[@]}"; do
+    packages+=(-p "serverv2-$name")
+    targets[--lib]=1
+done
+set -x
+exec cargo test --locked --quiet "${packages[@]}" "${!targets[@]}" -- --test-threads="${TEST_THREADS:-6}"
