@@ -1,9 +1,8 @@
-//! What is done with a data folder while no node runs on it: a cluster of one is made of a survivor, or of
-//! a backup.
+//! Offline operations on a data directory: creating a single-node cluster from a surviving node or from a backup.
 //!
-//! Both give the folder a cluster id of its own, so that nodes of the former cluster and this one refuse each
-//! other whatever their settings say. Until all of it is on the disk the folder says that it is unfinished
-//! ([`Undertaking`]), and no node starts on it.
+//! Both operations assign a new cluster id, so that this node and the nodes of the old cluster reject each other
+//! regardless of their settings. Until everything is on disk, the directory is marked as unfinished ([`Undertaking`])
+//! and no node starts on it.
 
 mod recovery;
 mod restoration;
@@ -16,55 +15,55 @@ use serverv2_storage::{Done, StorageError};
 pub use self::recovery::{look_at, recover};
 pub use self::restoration::{check_backup, restore};
 
-/// Where a data folder stands. Indexes are 0 where there is nothing yet.
+/// Raft state of a data directory. An index is 0 if there is no such entry yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Standing {
-    /// Whose folder it is.
+    /// The node that owns the directory.
     pub node: NodeId,
-    /// The cluster's id.
+    /// The cluster id.
     pub cluster: [u8; 16],
-    /// All members, learners included.
+    /// All members, including learners.
     pub members: Vec<NodeId>,
     /// Term of the last entry.
     pub term: u64,
     /// Index of the last entry.
     pub last: u64,
-    /// Index up to which entries were known to be committed: those behind may or may not have been.
+    /// Last index known to be committed. Later entries may or may not be committed.
     pub committed: u64,
-    /// Index of the newest checkpoint: a start applies what follows.
+    /// Index of the newest checkpoint. Startup applies the entries after it.
     pub checkpoint: u64,
 }
 
-/// Why nothing was done, or not all of it.
+/// Error of an offline operation, which may be partly complete.
 #[derive(Debug, thiserror::Error)]
 pub enum OfflineError {
-    /// The folder can't be worked on.
+    /// A storage operation on the directory failed.
     #[error("{error}; {}", error.advice())]
     Storage {
-        /// Why.
+        /// The cause.
         #[from]
         error: StorageError,
     },
-    /// There is no data folder here.
-    #[error("{0} is no data folder of this server: name that of the stopped node with --data-dir")]
+    /// The path is not a data directory.
+    #[error("{0} is not a data directory of this server: pass the stopped node's directory with --data-dir")]
     Nothing(std::path::PathBuf),
-    /// The folder's node was never in a cluster.
-    #[error("this node was never in a cluster: there is nothing to recover, start it as it is")]
+    /// The directory's node was never in a cluster.
+    #[error("this node was never in a cluster, so there is nothing to recover: start it normally")]
     NoCluster,
-    /// The backup can't be restored. The folder was not touched.
+    /// The backup cannot be restored. The directory was not modified.
     #[error(
-        "the backup {0} can't be restored: {1}; name a file that `serverv2 backup` has made, in one piece"
+        "cannot restore the backup {0}: {1}; use a complete file created by `serverv2 backup`"
     )]
     Backup(std::path::PathBuf, String),
 }
 
-/// Asks the log to write, and waits until it is durable.
+/// Submits a write to the Raft log and waits until it is durable.
 fn durably(ask: impl FnOnce(Done) -> Result<(), StorageError>) -> Result<(), StorageError> {
     let (told, durable) = mpsc::channel();
     let done = Box::new(move |result| {
-        // Whoever asked is waiting below.
+        // Cannot fail: the receiver is waiting below.
         let _ = told.send(result);
     });
     ask(done)?;
-    durable.recv().unwrap_or_else(|_| Err(StorageError::Stopped("the log was closed".to_owned())))
+    durable.recv().unwrap_or_else(|_| Err(StorageError::Stopped("the Raft log was closed".to_owned())))
 }

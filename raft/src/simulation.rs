@@ -1,15 +1,15 @@
-//! Nodes on a simulated disk and network, for `raft/sim`.
+//! Runs nodes on a simulated disk and network, for `raft/sim`.
 //!
-//! Everything between is what runs in earnest: forming a cluster, consensus, batching, forwarding, answers
-//! by request id, presence, succession, snapshots and what nodes say to each other. What is simulated is
-//! below that: the bytes on a disk ([`Disk`]), the way to peers ([`Net`]), and time, which is that of the
-//! runtime's paused timers. All nodes of a simulation run on one thread.
+//! Only the lowest layer is simulated: the disk ([`Disk`]), the network ([`Net`]) and time, which comes from the
+//! runtime's paused timers. Everything above is production code: cluster formation, consensus, batching, forwarding,
+//! replies by request id, liveness, leader succession, snapshots and the peer protocol. All nodes of a simulation run
+//! on one thread.
 //!
-//! What consensus decided is shown to one observer of the thread ([`observe`]), on each node, before anybody
-//! is answered. And disks can lie ([`Planted`]), so that a simulation can prove that it notices.
+//! Each entry that a node applies is passed to the thread's observer ([`observe`]) before any reply is sent. Disks can
+//! be made to break their guarantees ([`Planted`]), to prove that a simulation detects this.
 //!
-//! Compiled in by the feature `simulation` alone, which no build of `serverv2-raft` asks for: `raft/sim` compiles
-//! these sources as a library of its own.
+//! Compiled only with the `simulation` feature, which no build of `serverv2-raft` enables: `raft/sim` compiles these
+//! sources as a separate library.
 
 use std::sync::Arc;
 

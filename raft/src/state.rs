@@ -1,7 +1,7 @@
-//! The replicated state, in memory, and all that follows when it changes.
+//! The in-memory replicated state, and the components that react to its changes.
 //!
-//! The applier alone changes it (`applier.rs`); whoever holds a [`Replica`] reads it. An entry that is applied becomes
-//! effects in the feed, answers to the requests that were in it, and log time.
+//! Only the applier (`applier.rs`) modifies the state; any holder of a [`Replica`] can read it. Applying an entry
+//! publishes effects to the feed, completes the entry's requests and advances log time.
 
 pub(crate) mod applier;
 pub(crate) mod feed;
@@ -22,7 +22,7 @@ use tokio::sync::watch;
 use self::records::OverlayRecords;
 use crate::types::{LogId, StoredMembership};
 
-/// Everything that is replicated, at one index.
+/// The complete replicated state at one log index.
 #[derive(Default)]
 pub(crate) struct State {
     pub(crate) machine: Machine,
@@ -31,22 +31,22 @@ pub(crate) struct State {
     pub(crate) members: StoredMembership,
 }
 
-/// This node's copy of the replicated state. Entries are written by the applier alone.
+/// This node's copy of the replicated state. Only the applier applies entries to it.
 #[derive(Clone, Default)]
 pub(crate) struct Replica(Arc<Shared>);
 
 #[derive(Default)]
 struct Shared {
     state: RwLock<State>,
-    /// As in the state, for who may not wait for that.
+    /// Copy of the last applied log id, readable without the state lock.
     applied: watch::Sender<Option<LogId>>,
     membership: watch::Sender<()>,
-    /// The behaviour level in force, for who may not wait for the state.
+    /// The active feature level, readable without the state lock.
     level: AtomicU32,
 }
 
 impl Replica {
-    /// An empty state above these records.
+    /// Creates an empty state on top of the given records.
     pub(crate) fn on(records: OverlayRecords) -> Self {
         let state = RwLock::new(State { records, ..State::default() });
         Self(Arc::new(Shared { state, ..Shared::default() }))
@@ -56,30 +56,30 @@ impl Replica {
         self.0.state.read()
     }
 
-    /// Waits until this index is applied here; for ever if it never is.
+    /// Waits until the index is applied locally. Has no timeout.
     pub(crate) async fn applied_at_least(&self, index: u64) {
-        // The sender lives in `self`, so this ends with the index.
+        // `self` owns the sender, so the wait only ends when the index is reached.
         let reached = |applied: &Option<LogId>| applied.map_or(0, |it| it.index) >= index;
         let _ = self.0.applied.subscribe().wait_for(reached).await;
     }
 
-    /// The last position up to this one of which everything is applied here.
+    /// Returns `wanted` or the last applied log id, whichever has the lower index.
     pub(crate) fn applied_up_to(&self, wanted: LogId) -> Option<LogId> {
         let applied = *self.0.applied.borrow();
         applied.map(|applied| if applied.index < wanted.index { applied } else { wanted })
     }
 
-    /// Changes whenever the membership may have.
+    /// Returns a receiver that is notified whenever the membership may have changed.
     pub(crate) fn membership_changes(&self) -> watch::Receiver<()> {
         self.0.membership.subscribe()
     }
 
-    /// The behaviour level in force here; 0 before anything was applied.
+    /// Returns the active feature level on this node, or 0 if nothing has been applied yet.
     pub(crate) fn level(&self) -> u32 {
         self.0.level.load(Ordering::Acquire)
     }
 
-    /// For a checkpoint, between two entries; entries are the applier's.
+    /// Locks the state for writing, for a checkpoint between two entries. Only the applier may apply entries.
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, State> {
         self.0.state.write()
     }

@@ -1,4 +1,4 @@
-//! How a node that starts comes to a leader: alone, or with others.
+//! Cluster bootstrap: gets a starting node to the point where it has a leader, alone or with peers.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use crate::transport::peers::Peers;
 use crate::types::Member;
 use crate::types::error::StartError;
 
-/// Forms the cluster if it falls to this node, and waits until there is a leader and its log is here.
+/// Forms the cluster if this node is responsible for that, then waits until there is a leader and this node has caught
+/// up with its log.
 pub(super) async fn meet(raft: &Raft, peers: &Peers, member: Member) -> Result<(), StartError> {
     let own = &peers.own;
     let others = raft.metrics().borrow_watched().membership_config.nodes().count() > 1;
@@ -26,7 +27,8 @@ pub(super) async fn meet(raft: &Raft, peers: &Peers, member: Member) -> Result<(
     raft.wait_for_recovery(None).await.map(drop).map_err(|_| StartError::NoLeader)
 }
 
-/// Forms a cluster of one out of nothing, elects a sole voter, waits until the log is applied.
+/// Initialises a single-node cluster if needed, elects this node if it is the only voter, and waits until the Raft log
+/// is applied.
 pub(super) async fn lead_alone(raft: &Raft, id: u64, member: Member) -> Result<(), StartError> {
     let broken = |error: &dyn std::fmt::Display| StartError::Consensus(error.to_string());
     if !raft.is_initialized().await.map_err(|error| broken(&error))? {
@@ -38,7 +40,7 @@ pub(super) async fn lead_alone(raft: &Raft, id: u64, member: Member) -> Result<(
     }
     let recovered = raft.wait_for_recovery(Some(START_DEADLINE)).await;
     recovered.map(|_| ()).map_err(|error| {
-        tracing::warn!(%error, "the log was not recovered in time");
+        tracing::warn!(%error, "timed out recovering the Raft log");
         StartError::NoLeader
     })
 }

@@ -1,4 +1,4 @@
-//! Who is in the cluster, asked of any node, and changes of that by way of any node.
+//! Membership queries and changes. Any node accepts them and forwards them to the leader.
 
 use std::time::Duration;
 
@@ -13,38 +13,38 @@ use crate::membership::{Leading, ask};
 use crate::transport::message::{Request, Response};
 use crate::types::members::{Change, Changed, MembersView, Unchanged, code};
 
-/// Time for the leader to say who is there.
+/// Timeout for fetching the member list from the leader.
 const VIEW_PATIENCE: Duration = Duration::from_secs(2);
-/// From the removal of a node until it can't be sure of anything any more.
+/// Time after a node's removal by which its reads can no longer be considered fresh.
 const UNSURE_AFTER: Duration = SURE_FOR.saturating_add(Duration::from_millis(250));
-/// Time to tell the log that a removed node is gone.
+/// Timeout for proposing `NodeGone` for a removed node.
 const GONE_PATIENCE: Duration = Duration::from_secs(2);
 
 impl Node {
-    /// Changes the membership, whoever leads, within a time.
+    /// Changes the membership through the current leader, within the given timeout.
     pub(crate) async fn change(
         &self,
         change: Change,
         patience: Duration,
     ) -> Result<Changed, Unchanged> {
         let Some(leading) = self.leading.clone() else {
-            let text = "this node stands alone: it listens to no peers. Start it with `serverv2 run`, without \
-                 CLUSTER_ENABLED=false, and with PEER_BIND if its log says that its port for peers is taken";
+            let text = "this node is standalone and does not listen for peers. Start it with `serverv2 run`, without \
+             CLUSTER_ENABLED=false, and set PEER_BIND if its logs show that the peer port is in use";
             return Err(Unchanged::new(code::ALONE, text));
         };
-        tracing::info!(%change, "a change of the membership is asked for");
+        tracing::info!(%change, "membership change requested");
         let asked = change.clone();
-        // On the runtime of consensus, whose timers openraft uses.
+        // Run on the consensus runtime, whose timers openraft uses.
         let asking = async move { ask(leading, asked, Instant::now() + patience).await };
         let verdict = self.handle.spawn(asking).await;
         let verdict = verdict.unwrap_or_else(|error| {
-            Err(Unchanged::for_now(code::UNKNOWN, format!("it was not seen to its end: {error}")))
+            Err(Unchanged::for_now(code::UNKNOWN, format!("the membership change was interrupted: {error}")))
         });
         match &verdict {
             Ok(done) => {
-                tracing::info!(%change, result = done.message, "the membership is as asked");
+                tracing::info!(%change, result = done.message, "membership change complete");
             }
-            Err(not) => tracing::warn!(%change, code = not.code, why = not.message, "no change"),
+            Err(not) => tracing::warn!(%change, code = not.code, why = not.message, "membership change failed"),
         }
         if let (Change::Remove(node), Ok(_)) = (&change, &verdict) {
             self.say_gone(NodeId(*node)).await;
@@ -52,7 +52,7 @@ impl Node {
         verdict
     }
 
-    /// Who is in the cluster, as the leader knows it, or else as this node does.
+    /// Returns the leader's view of the membership, falling back to this node's view.
     pub(crate) async fn members(&self) -> MembersView {
         let local = look::members(&self.raft, &self.replica, self.id().0);
         let Some(Leading { raft, peers, .. }) = self.leading.clone() else { return local };
@@ -71,8 +71,9 @@ impl Node {
         self.leading.as_ref().is_some_and(|leading| leading.peers.own.has_removed_me())
     }
 
-    /// Its sessions are lost with it, sooner than by its silence. Not at once: a process that lives goes on for a
-    /// moment with what it knows, and nobody waits for one that does not count.
+    /// Marks a removed node dead, which closes its sessions sooner than the liveness timeout would. Waits first: a
+    /// process that is still running briefly keeps serving from its local state, and requests do not wait for a node
+    /// that is marked dead.
     async fn say_gone(&self, node: NodeId) {
         let live = self.read(|machine, _| {
             machine.nodes().find(|it| it.id == node && it.live).map(|it| it.incarnation)
@@ -82,7 +83,7 @@ impl Node {
         {
             sleep(UNSURE_AFTER).await;
             let gone = NodeGone { node, incarnation, grace_ms: self.grace_ms };
-            // If it fails, the leader finds out by the node's silence.
+            // If this fails, the leader's liveness timeout marks the node dead.
             let _ = tokio::time::timeout(GONE_PATIENCE, self.propose(gone, None)).await;
         }
     }

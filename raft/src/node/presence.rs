@@ -1,5 +1,5 @@
-//! Who is there: the leader counts out nodes that it has not heard for too long, and a process that was
-//! counted out although it lives comes back under its next incarnation.
+//! Node liveness. The leader marks unresponsive nodes dead. A process that is marked dead while still running rejoins
+//! under its next incarnation.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -15,21 +15,21 @@ use super::{Node, NodeConfig};
 use crate::types::error::ProposeError;
 use crate::types::versions::own_level;
 
-/// How often the leader looks.
+/// Interval between the leader's liveness checks.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
-/// Whoever sleeps for so long stood still.
+/// A sleep that takes longer than this means that the process was paused.
 const STOOD_STILL: Duration = Duration::from_secs(1);
 
-/// Proposes `NodeGone` for nodes that are silent, as long as this node leads.
+/// While this node is the leader, proposes `NodeGone` for unresponsive nodes.
 pub(crate) async fn watch_others(node: Weak<Node>, config: NodeConfig) {
     let patience = Duration::from_millis(config.node_gone_after_ms);
-    // When each process was last heard, or first missed by this leader.
+    // For each process: its last acknowledgement, or when this leader started tracking it.
     let mut heard: BTreeMap<(u64, Incarnation), Instant> = BTreeMap::new();
     loop {
         let slept = Instant::now();
         sleep(LOOK_PERIOD).await;
         if slept.elapsed() > STOOD_STILL {
-            // This process heard nobody, whoever may have spoken.
+            // This process was paused, so it could not have received any acknowledgements.
             heard.clear();
         }
         let Some(node) = node.upgrade() else { return };
@@ -44,23 +44,23 @@ pub(crate) async fn watch_others(node: Weak<Node>, config: NodeConfig) {
         });
         heard.retain(|(id, incarnation), _| live.value.contains(&(NodeId(*id), *incarnation)));
         for (id, incarnation) in live.value {
-            // What its former life did not say must not be held against a new one.
+            // A new incarnation gets a full timeout, however long the previous one was unresponsive.
             let at = heard.entry((id.0, incarnation)).or_insert(now);
             let age = acked.get(&id.0).copied().flatten();
             *at = age.and_then(|age| now.checked_sub(age)).map_or(*at, |acked| acked.max(*at));
             if id != node.id() && now.duration_since(*at) > patience {
                 let gone = NodeGone { node: id, incarnation, grace_ms: config.grace_ms };
                 match node.propose(gone, None).await {
-                    Ok(_) => tracing::warn!(node = id.0, "a node was silent and is counted out"),
+                    Ok(_) => tracing::warn!(node = id.0, "marked an unresponsive node dead"),
                     Err(ProposeError::Stopped) => return,
-                    Err(error) => tracing::debug!(%error, "it could not be counted out yet"),
+                    Err(error) => tracing::debug!(%error, "could not mark the node dead yet"),
                 }
             }
         }
     }
 }
 
-/// How long ago each other member acknowledged this leader; `None`: this node does not lead.
+/// Returns the time since each other member last acknowledged this leader, or `None` if this node is not the leader.
 fn acknowledged(node: &Node) -> Option<BTreeMap<u64, Option<Duration>>> {
     let metrics = node.raft.metrics();
     let metrics = metrics.borrow_watched();
@@ -68,8 +68,8 @@ fn acknowledged(node: &Node) -> Option<BTreeMap<u64, Option<Duration>>> {
     Some(heartbeat.iter().map(|(id, at)| (*id, at.as_ref().map(|at| at.elapsed()))).collect())
 }
 
-/// Each time this process is counted out, it starts over under its next incarnation. What it had
-/// open is refused; the shell learns of it by the effect and connects its clients anew.
+/// Rejoins under the next incarnation whenever this process is marked dead. Its pending requests are rejected; the
+/// server layer is notified by the effect and reconnects its clients.
 pub(crate) async fn come_back(node: Weak<Node>, config: NodeConfig) {
     loop {
         let Some(alive) = node.upgrade() else { return };
@@ -81,11 +81,11 @@ pub(crate) async fn come_back(node: Weak<Node>, config: NodeConfig) {
             return;
         }
         let incarnation = node.requests.renew();
-        tracing::warn!(incarnation = incarnation.0, "this process was counted out and comes back");
+        tracing::warn!(incarnation = incarnation.0, "this process was marked dead; rejoining");
         let up =
             NodeUp { packs: config.packs.clone(), level: own_level(), grace_ms: config.grace_ms };
         if let Err(error) = node.insist(up.into()).await {
-            tracing::error!(node = %NodeId(config.node.0), %error, "it is not let back in");
+            tracing::error!(node = %NodeId(config.node.0), %error, "failed to rejoin the cluster");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What is asked of the replicated state by way of this node: commands and local reads.
+//! Access to the replicated state through this node: proposals and local reads.
 
 use std::time::Duration;
 
@@ -16,14 +16,14 @@ use crate::types::answer::{Answer, Committed, Stamped};
 use crate::types::error::{ProposeError, StartError};
 
 impl Node {
-    /// Reads this node's state. Short: entries are not applied meanwhile.
+    /// Reads this node's state. Keep `read` short: it blocks entries from being applied.
     pub(crate) fn read<T>(&self, read: impl FnOnce(&Machine, &dyn Records) -> T) -> Stamped<T> {
         let state = self.replica.read();
         let index = state.applied.map_or(0, |applied| applied.index);
         Stamped { index, value: read(&state.machine, &state.records) }
     }
 
-    /// Proposes a command and waits until it is applied here, as long as callers usually wait.
+    /// Proposes a command and waits until it is applied locally, with the default timeout.
     pub(crate) async fn submit(
         &self,
         request: RequestId,
@@ -34,7 +34,7 @@ impl Node {
         self.submit_by(deadline, request, command, key).await
     }
 
-    /// Proposes a command and waits until it is applied here, until the deadline at most.
+    /// Proposes a command and waits until it is applied locally or the deadline passes.
     pub(crate) async fn submit_by(
         &self,
         deadline: Instant,
@@ -47,10 +47,10 @@ impl Node {
         self.counters.proposed(&outcome, began.elapsed());
         match &outcome {
             Ok(Answer { index, .. }) => {
-                tracing::debug!(request.id = %request, raft.index = index, "a proposal is applied here");
+                tracing::debug!(request.id = %request, raft.index = index, "proposal applied locally");
             }
             Err(error) => {
-                tracing::debug!(request.id = %request, %error, "a proposal has no answer");
+                tracing::debug!(request.id = %request, %error, "proposal failed");
             }
         }
         outcome
@@ -64,7 +64,7 @@ impl Node {
         key: Option<ScopedKey>,
     ) -> Result<Answer, ProposeError> {
         let hold = self.requests.claim(request);
-        // An older build, which may still be among the nodes, could not read it.
+        // A node that still runs an older build could not decode this command.
         if command.since_level() > self.replica.level().max(FIRST_LEVEL) {
             return Err(Rejection::NotEverywhere.into());
         }
@@ -83,7 +83,7 @@ impl Node {
             refused = &mut ticket.refused => match (answer.try_recv(), refused) {
                 (Ok(answer), _) => Ok(answer),
                 (Err(_), Ok(error)) => Err(error),
-                // Its keeper is gone without a word: the node was stopped.
+                // The sender was dropped without a result, so the node has stopped.
                 (Err(_), Err(_)) if ticket.phase.cancel() => Err(ProposeError::Stopped),
                 (Err(_), Err(_)) => Err(ProposeError::Unknown),
             },
@@ -94,7 +94,7 @@ impl Node {
         }
     }
 
-    /// Proposes a command under a request id of its own and gives its typed reply.
+    /// Proposes a command under a new request id and returns its typed reply.
     pub(crate) async fn propose<R: Request>(
         &self,
         request: R,
@@ -105,14 +105,15 @@ impl Node {
         match R::Reply::try_from(outcome?) {
             Ok(reply) => Ok(Committed { index, reply }),
             Err(error) => {
-                // Only a client's own id, used for two different commands, could lead here.
-                crate::seldom!(error, error; %error, "an answer has the wrong type");
+                // Only reachable if a client reuses its own id for two different commands.
+                crate::seldom!(error, error; %error, "reply has an unexpected type");
                 Err(ProposeError::Unknown)
             }
         }
     }
 
-    /// Submits one command until it has an answer; a cluster of several may take its time to meet.
+    /// Retries a command until it is applied. A multi-node cluster gets no deadline, because it can take any time to
+    /// form.
     pub(crate) async fn insist(&self, command: Command) -> Result<(), StartError> {
         let patience = if self.has_peers() { Duration::MAX } else { START_DEADLINE };
         let deadline = ground::now().checked_add(patience);

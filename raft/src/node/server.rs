@@ -1,4 +1,4 @@
-//! The answering end: a listener, and one task for each connection.
+//! Server side of the peer protocol: a listener and one task per connection.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
@@ -32,29 +32,28 @@ use crate::transport::notices::Notices;
 use crate::types::error::StopReason;
 use crate::types::versions::{self, Versions};
 
-/// Connections of peers at once; for one more the one that was silent for longest is ended. A cluster of seven needs
-/// about forty.
+/// Maximum number of concurrent peer connections. At the limit, a new one evicts the one that has been idle longest. A
+/// seven-node cluster needs about 40.
 pub const CONNECTIONS_MAX: usize = 256;
-/// Connections that have not proved yet that they are a peer's; for one more the oldest is ended, so that
-/// strangers who say nothing keep nobody out.
+/// Maximum number of unauthenticated connections. At the limit, a new one evicts the oldest, so that idle
+/// unauthenticated clients cannot lock peers out.
 pub const STRANGERS_MAX: usize = 256;
-/// Time for a handshake.
+/// Timeout for the handshake.
 pub const HANDSHAKE_PATIENCE: Duration = Duration::from_secs(5);
-/// Silence after which a connection is ended that no entries came over: its peer makes another one when it has something
-/// to say.
+/// Idle timeout for connections that have carried no log entries. The peer reconnects when it has something to send.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
-/// Time for an index to be applied here, if a peer wants to know.
+/// Timeout for a peer's request to wait until an index is applied on this node.
 const APPLY_PATIENCE: Duration = Duration::from_secs(2);
-/// Most time for a change of the membership.
+/// Upper limit on the timeout of a membership change.
 const CHANGE_PATIENCE_MAX: Duration = Duration::from_secs(3600);
-/// Pause after a failed accept.
+/// Delay after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What the answers come from.
+/// Serves requests from peers.
 pub(crate) struct Server {
     pub(crate) raft: Raft,
     pub(crate) own: Arc<Identity>,
-    /// What encrypts connections, if anything does.
+    /// TLS for connections, if enabled.
     pub(crate) armour: Option<Arc<dyn Armour>>,
     pub(crate) disk: Disk,
     pub(crate) clock: Arc<LogClock>,
@@ -65,11 +64,11 @@ pub(crate) struct Server {
     pub(crate) intake: Intake,
 }
 
-/// When a peer last said something on a connection.
+/// Time of the last frame received on a connection.
 type Heard = Arc<Mutex<Instant>>;
 
 impl Server {
-    /// Accepts connections until the node stops; then it lets go of all of them, and of the disk.
+    /// Accepts connections until the node stops, then drops all connections and releases the disk.
     pub(crate) async fn run(
         self: Arc<Self>,
         listener: Box<dyn Listener>,
@@ -83,7 +82,7 @@ impl Server {
 
     async fn accept(self: Arc<Self>, mut listener: Box<dyn Listener>) {
         let (mut strangers, mut peers) = (JoinSet::new(), JoinSet::new());
-        // In the order of their arrival.
+        // Pending handshakes, oldest first.
         let mut arrivals = VecDeque::new();
         let mut known: HashMap<task::Id, (AbortHandle, Heard)> = HashMap::new();
         loop {
@@ -102,7 +101,7 @@ impl Server {
                         );
                     }
                     Err(error) => {
-                        crate::seldom!(warn, error; %error, "a peer's connection could not be accepted");
+                        crate::seldom!(warn, error; %error, "failed to accept a peer connection");
                         sleep(ACCEPT_PAUSE).await;
                     }
                 },
@@ -111,7 +110,7 @@ impl Server {
                     if peers.len() >= CONNECTIONS_MAX
                         && let Some((oldest, _)) = known.values().min_by_key(|(_, at)| *at.lock())
                     {
-                        crate::seldom!(warn, node; peer = node, "peers have too many connections, a silent one ends");
+                        crate::seldom!(warn, node; peer = node, "too many peer connections; closing the one idle longest");
                         oldest.abort();
                     }
                     let heard = Arc::new(Mutex::new(Instant::now()));
@@ -126,7 +125,7 @@ impl Server {
         }
     }
 
-    /// Shakes hands: gives the connection back if it is a node's.
+    /// Performs the handshake. Returns the connection and the peer's node id on success.
     async fn greet(&self, stream: Stream) -> Option<(Stream, u64)> {
         let greeting = async {
             let mut stream = match &self.armour {
@@ -139,10 +138,10 @@ impl Server {
         match timeout(HANDSHAKE_PATIENCE, greeting).await {
             Ok(Ok(greeted)) => return Some(greeted),
             Ok(Err(HandshakeError::Io(error))) => {
-                tracing::debug!(%error, "a peer's connection ended");
+                tracing::debug!(%error, "peer connection closed");
             }
-            Ok(Err(error)) => crate::seldom!(warn, error; %error, "a peer is not let in"),
-            Err(_) => tracing::debug!("a peer's handshake took too long"),
+            Ok(Err(error)) => crate::seldom!(warn, error; %error, "rejected a peer"),
+            Err(_) => tracing::debug!("peer handshake timed out"),
         }
         None
     }
@@ -152,11 +151,11 @@ impl Server {
         tokio::select! {
             ended = self.converse(BufStream::new(stream), peer, heard, &mut appends) => {
                 if let Err(error) = ended {
-                    tracing::debug!(peer, %error, "a peer's connection ended");
+                    tracing::debug!(peer, %error, "peer connection closed");
                 }
             }
             () = self.removed(peer) => {
-                tracing::info!(peer, "a connection of a node that was removed is ended");
+                tracing::info!(peer, "closing a connection from a removed node");
                 return;
             }
         }
@@ -165,16 +164,16 @@ impl Server {
         }
     }
 
-    /// Waits until this peer is removed from the cluster.
+    /// Waits until the given peer is removed from the cluster.
     async fn removed(&self, peer: u64) {
         let mut changes = self.own.replica.membership_changes();
         while !self.own.has_removed(peer) {
-            // The sender lives in the replica.
+            // Cannot fail: the replica owns the sender.
             let _ = changes.changed().await;
         }
     }
 
-    /// Answers until the connection ends; tells whether it was one of entries.
+    /// Serves requests until the connection closes. Sets `appends` if the connection carried log entries.
     async fn converse(
         &self,
         stream: BufStream<Stream>,
@@ -192,7 +191,7 @@ impl Server {
                 loop {
                     match timeout(SILENCE_MAX, &mut reading).await {
                         Ok(read) => break read?,
-                        // Entries may come at any moment, and should not have to wait for a connection.
+                        // Keep replication connections open, so that the next entries need not wait for a reconnect.
                         Err(_) if *appends => {}
                         Err(_) => return Ok(()),
                     }
@@ -200,7 +199,7 @@ impl Server {
             };
             *heard.lock() = Instant::now();
             if kind != Kind::Request {
-                return Err(frame::invalid("a frame that is no request"));
+                return Err(frame::invalid("expected a request frame"));
             }
             let response = match Request::decode(&bytes) {
                 Ok(Request::Introduce(theirs)) if versions::are_told() => {
@@ -214,15 +213,15 @@ impl Server {
                         Err(why) => Response::Refused(why),
                     }
                 }
-                // In words that every build understands.
+                // Reply with `Failed`, which every build can decode.
                 Ok(_) if let Err(why) = versions.follows(self.own.replica.level()) => {
                     let response = Response::Failed(why.clone());
                     frame::write(&mut writer, Kind::Response, &response.encode()).await?;
-                    crate::seldom!(warn, why; peer, why, "a peer is not let in");
+                    crate::seldom!(warn, why; peer, why, "rejected a peer");
                     return Ok(());
                 }
                 Ok(Request::Snapshot { vote, meta, head }) => {
-                    tracing::info!(peer, "a snapshot is coming in");
+                    tracing::info!(peer, "receiving a snapshot");
                     let (to, what) = ((&self.raft, &self.disk), (vote, meta, head));
                     let receiving = self.intake.receive(&mut reader, to, what);
                     at_work(&mut writer, is_asked_for_signs, receiving).await?
@@ -234,11 +233,11 @@ impl Server {
                 Err(why) => Response::Failed(why),
             };
             if let Response::Failed(why) = &response {
-                crate::seldom!(warn, why; peer, why, "a peer's request failed");
+                crate::seldom!(warn, why; peer, why, "peer request failed");
             }
             frame::write(&mut writer, Kind::Response, &response.encode()).await?;
             if let Response::Refused(why) = response {
-                crate::seldom!(warn, why; peer, why, "a peer is not let in");
+                crate::seldom!(warn, why; peer, why, "rejected a peer");
                 return Ok(());
             }
         }
@@ -281,7 +280,7 @@ impl Server {
             Request::Transfer(request) => match self.raft.handle_transfer_leader(request).await {
                 Ok(done) => {
                     if let Err(why) = &done {
-                        tracing::info!(%why, "the lead was not taken over");
+                        tracing::info!(%why, "did not accept the leadership transfer");
                     }
                     Response::Transferred(done.is_ok())
                 }
@@ -297,12 +296,12 @@ impl Server {
             }
             Request::Notice(notice) => self.notices.answer(peer, &notice),
             Request::Snapshot { .. } | Request::Introduce(_) => {
-                Response::Failed("a message out of its place".to_owned())
+                Response::Failed("unexpected message".to_owned())
             }
         }
     }
 
-    /// Another node's proposals, in an entry of their own; `None`: this node does not lead.
+    /// Proposes another node's batch as a separate entry. Returns its index, or `None` if this node is not the leader.
     async fn propose(&self, entry: Entry) -> Option<u64> {
         let written = self.raft.client_write(stamp(entry, &self.clock)).await;
         written.ok().map(|written| written.log_id.index)

@@ -1,12 +1,12 @@
-//! Rolling upgrades: when new behaviour is switched on, and a new pack.
+//! Rolling upgrades: raising the feature level and activating a pack.
 //!
-//! Nodes are replaced one by one; the behaviour level stays what it was, so until it is raised any of them may
-//! go back to the older build. Raising it is the operator's step ([`Node::upgrade`]): from then on an older
-//! build is not let in. It wants every *member* to be there and to know the level, where the machine can only
-//! look at live nodes: a member that is away with an older build could never come back.
+//! Nodes are replaced one at a time while the feature level stays unchanged, so any node can be rolled back until the
+//! level is raised. The operator raises it ([`Node::upgrade`]), after which older builds are rejected. This requires
+//! every *member* to be live and to support the level. The state machine can only check live nodes, and a member that
+//! is down with an older build could never rejoin.
 //!
-//! A cluster that is new has nothing to go back to: the node that put it to work raises the level as soon as
-//! all members know it.
+//! A new cluster has nothing to roll back to, so the node that initialised it raises the level as soon as all members
+//! support it.
 
 use std::collections::BTreeMap;
 use std::sync::Weak;
@@ -23,61 +23,63 @@ use super::Node;
 use crate::types::error::ProposeError;
 use crate::types::versions::own_level;
 
-/// How often the leader looks.
+/// Interval between the leader's checks.
 const LOOK_PERIOD: Duration = Duration::from_millis(500);
 
-/// How often the founder of a new cluster looks at first, and how many times: players may come at once.
+/// Interval and number of the founder's initial checks in a new cluster. The interval is short because players may
+/// connect immediately.
 const FIRST_LOOK_PERIOD: Duration = Duration::from_millis(20);
 const FIRST_LOOKS: u32 = 1_000;
 
-/// For how many looks an upgrade must be due before it is worth a warning: a new cluster takes it by itself.
+/// Number of checks for which an upgrade must be available before a warning is logged. A new cluster upgrades itself in
+/// that time.
 const DUE_LOOKS: u32 = 6;
 
-/// Which behaviour levels there are.
+/// The active and supported feature levels of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Levels {
-    /// The one in force.
+    /// The active level.
     pub in_force: u32,
-    /// The highest one of this build.
+    /// The highest level that this build supports.
     pub known_here: u32,
-    /// What each member knows; `None`: it is not live.
+    /// The highest level that each member supports, or `None` if the member is not live.
     pub members: BTreeMap<NodeId, Option<u32>>,
 }
 
 impl Levels {
-    /// The level that all members know, if it is above the one in force.
+    /// Returns the highest level that all members support, if it is above the active level.
     pub fn due(&self) -> Option<u32> {
         let known = self.members.values().copied().min().flatten()?;
         (known > self.in_force).then_some(known)
     }
 }
 
-/// Why something was not switched on. Nothing has changed, unless [`Self::Propose`] says that it is unknown.
+/// Error of an upgrade or pack activation. Nothing has changed, unless [`Self::Propose`] reports an unknown outcome.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UpgradeError {
-    /// A member is not there; it may be of an older build.
-    #[error("node {0} is a member and not live: start it, or remove it from the cluster")]
+    /// A member is not live, and might run an older build.
+    #[error("node {0} is a member but is not live: start it, or remove it from the cluster")]
     Away(NodeId),
-    /// A member is of an older build.
-    #[error("node {node} knows behaviour level {knows}, not {wanted}: upgrade it first")]
+    /// A member runs an older build.
+    #[error("node {node} supports feature level {knows}, not {wanted}: upgrade it first")]
     Older {
-        /// Which.
+        /// The member.
         node: NodeId,
-        /// Its level.
+        /// The highest level that it supports.
         knows: u32,
-        /// The level that was asked for.
+        /// The requested level.
         wanted: u32,
     },
     /// A member has not loaded the pack.
-    #[error("node {0} has not loaded the pack: start it with the pack in its PACKS_DIR first")]
+    #[error("node {0} has not loaded the pack: restart it with the pack in its PACKS_DIR first")]
     LacksPack(NodeId),
-    /// The log did not take it.
+    /// The proposal failed.
     #[error(transparent)]
     Propose(#[from] ProposeError),
 }
 
 impl Node {
-    /// The behaviour levels, as this node knows them.
+    /// Returns the feature levels according to this node's state.
     pub(crate) fn levels(&self) -> Levels {
         let state = self.replica.read();
         let live: BTreeMap<NodeId, u32> = state
@@ -94,7 +96,7 @@ impl Node {
         }
     }
 
-    /// Raises the behaviour level to the highest one of this build; gives the level in force then.
+    /// Raises the feature level to the highest that this build supports. Returns the resulting active level.
     pub(crate) async fn upgrade(&self) -> Result<u32, UpgradeError> {
         let levels = self.levels();
         let wanted = levels.known_here;
@@ -109,13 +111,13 @@ impl Node {
         }
         self.propose(RaiseLevel { level: wanted }, None).await?;
         let in_force = self.levels().in_force;
-        tracing::info!(level = in_force, "the behaviour level is raised");
+        tracing::info!(level = in_force, "raised the feature level");
         Ok(in_force)
     }
 
-    /// From here on new battles are played with this pack.
+    /// Makes this pack the one used for new battles.
     pub(crate) async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
-        // Whoever lacks a pack that is in the log takes it from there.
+        // A pack stored in the Raft log needs no check: nodes load it from there.
         let lacks = if pack.is_stored() {
             None
         } else {
@@ -138,12 +140,13 @@ impl Node {
             return Err(lacks);
         }
         self.propose(ActivatePack { pack: pack.clone() }, None).await?;
-        tracing::info!(%pack, "a pack is activated");
+        tracing::info!(%pack, "activated a pack");
         Ok(())
     }
 }
 
-/// Raises the level of a new cluster as soon as its nodes are there; if that takes long, [`keep_up`] does.
+/// Raises the feature level of a new cluster as soon as its nodes are live. If that takes long, [`keep_up`] does it
+/// instead.
 pub(crate) async fn found_soon(node: Weak<Node>) {
     for _ in 0..FIRST_LOOKS {
         let Some(node) = node.upgrade() else { return };
@@ -158,9 +161,10 @@ pub(crate) async fn found_soon(node: Weak<Node>) {
     }
 }
 
-/// Raises the level of a new cluster, says once when an upgrade is due, and lets go of nodes that have left.
+/// Background task that raises the feature level of a new cluster, warns once when an upgrade is available, and forgets
+/// removed nodes.
 pub(crate) async fn keep_up(node: Weak<Node>) {
-    // The level that is due, and for how many looks it has been.
+    // The available level, and the number of checks for which it has been available.
     let mut seen = (0, 0);
     loop {
         sleep(LOOK_PERIOD).await;
@@ -176,7 +180,7 @@ pub(crate) async fn keep_up(node: Weak<Node>) {
             tracing::warn!(
                 in_force = levels.in_force,
                 due,
-                "all nodes know a higher behaviour level: `serverv2 cluster upgrade` switches it on"
+                "all nodes support a higher feature level: run `serverv2 cluster upgrade` to enable it"
             );
         }
         if !is_leader {
@@ -188,10 +192,10 @@ pub(crate) async fn keep_up(node: Weak<Node>) {
     }
 }
 
-/// The level of [`ForgetNode`].
+/// The feature level that introduced [`ForgetNode`].
 const FORGETS: u32 = 2;
 
-/// Places kept free for nodes that come.
+/// Number of slots in the node table that are kept free for new nodes.
 const PLACES_FREE: usize = 8;
 
 fn is_crowded(nodes: usize) -> bool {
@@ -202,7 +206,8 @@ fn is_crowded(nodes: usize) -> bool {
     nodes + PLACES_FREE > NODES_MAX
 }
 
-/// Takes the newest level for a new cluster; true once that is decided, this way or the other.
+/// Tries to raise a new cluster to the newest feature level. Returns true once it is raised, or if a member does not
+/// support it.
 async fn found(node: &Node, levels: &Levels) -> bool {
     if levels.members.values().any(|knows| knows.is_some_and(|knows| knows < own_level())) {
         return true;
@@ -211,8 +216,8 @@ async fn found(node: &Node, levels: &Levels) -> bool {
     all_there && (levels.in_force >= own_level() || node.upgrade().await.is_ok())
 }
 
-/// A node that is neither a member nor live has left for ever. It is remembered, to be told so, until others need
-/// its place; the lowest id goes first.
+/// Forgets the removed node with the lowest id, if the node table is nearly full. A node that is neither a member nor
+/// live has left permanently. Its entry is kept until the slot is needed, so that it can be informed of its removal.
 async fn forget_one(node: &Node, levels: &Levels) {
     let left = node.read(|machine, _| {
         if !is_crowded(machine.nodes().count()) {
@@ -224,6 +229,6 @@ async fn forget_one(node: &Node, levels: &Levels) {
     if let Some(left) = left.value
         && node.propose(ForgetNode { node: left }, None).await.is_ok()
     {
-        tracing::info!(node = %left, "a node that has left is forgotten");
+        tracing::info!(node = %left, "forgot a removed node");
     }
 }

@@ -1,8 +1,8 @@
-//! What a node waits for that can't serve yet, or not now: said in words for people.
+//! Human-readable reasons why a node cannot serve requests.
 //!
-//! While there is no leader, or the node has not started, it asks the others who they are and keeps what came of
-//! it ([`Waiting`]), for whoever asks at `/ready` or on the command line. The log is told when it changes, and
-//! else once in [`REPEAT_PERIOD`]. None of this decides anything.
+//! While there is no leader, or the node is still starting, it probes its peers and stores the result in [`Waiting`]
+//! for `/ready` and the command line. The reasons are logged when they change, and otherwise once per
+//! [`REPEAT_PERIOD`]. They are diagnostic only and affect no decision.
 
 mod why;
 
@@ -24,14 +24,15 @@ use crate::transport::peers::Peers;
 use crate::types::error::StopReason;
 use crate::types::members::MembersView;
 
-/// Pause between two looks.
+/// Interval between checks.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
-/// How long a node waits before its log says so: others that are started beside it need a moment.
+/// Delay before the first log line, which gives nodes started at the same time a moment to come up.
 const SILENT_FOR: Duration = Duration::from_millis(1_500);
-/// When the log is told the same again.
+/// Interval at which unchanged reasons are logged again.
 const REPEAT_PERIOD: Duration = Duration::from_secs(60);
 
-/// What a node waits for; whoever starts it keeps a copy of this and reads it meanwhile.
+/// Shared handle to the reasons why a node is waiting. The caller that starts the node keeps a clone to read during
+/// startup.
 #[derive(Clone, Default)]
 pub struct Waiting(Arc<Shared>);
 
@@ -52,18 +53,18 @@ impl std::fmt::Debug for Waiting {
 }
 
 impl Waiting {
-    /// Waits until the data folder is this process's; for ever if it never is.
+    /// Waits until this process has opened and locked the data directory. Never returns if that fails.
     pub async fn folder_is_open(&self) {
-        // The sender lives in `self`.
+        // Cannot fail: `self` owns the sender.
         let _ = self.0.is_open.subscribe().wait_for(|is_open| *is_open).await;
     }
 
-    /// A line for each reason; none if the node waits for nothing.
+    /// Returns one line per reason. Empty if the node is not waiting.
     pub fn reasons(&self) -> Vec<String> {
         self.0.reasons.lock().clone()
     }
 
-    /// How a node that starts sees its cluster; `None` before consensus runs, and when the node has started.
+    /// Returns a starting node's view of the membership. `None` before consensus runs and after startup completes.
     pub fn members(&self) -> Option<MembersView> {
         self.0.view.lock().as_ref().map(|view| view())
     }
@@ -79,7 +80,7 @@ impl Waiting {
     pub(crate) fn started(&self) {
         self.0.started.store(true, Ordering::Release);
         self.set(Vec::new());
-        // Whatever it looks at must not outlive the node.
+        // The closure holds references that must not outlive the node.
         self.0.view.lock().take();
     }
 
@@ -88,19 +89,19 @@ impl Waiting {
     }
 }
 
-/// Finds out what a node waits for.
+/// Background task that determines why a node is waiting.
 pub(crate) struct Lookout {
     pub(crate) raft: Raft,
     pub(crate) peers: Peers,
     pub(crate) waiting: Waiting,
-    /// How sure the node is to know of all that was acknowledged.
+    /// Read freshness: how recently this node confirmed that it has every acknowledged write.
     pub(crate) certainty: Weak<Certainty>,
-    /// Where this node listens for peers.
+    /// Socket address of this node's peer listener.
     pub(crate) bound: std::net::SocketAddr,
 }
 
 impl Lookout {
-    /// Looks until the node stops.
+    /// Runs checks until the node stops.
     pub(crate) async fn keep(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let (raft, own) = (self.raft.clone(), self.peers.own.clone());
         let view = move || look::members(&raft, &own.replica, own.node);
@@ -120,12 +121,12 @@ impl Lookout {
             let leader = self.raft.metrics().borrow_watched().current_leader;
             let reasons = match leader {
                 Some(_) if started && self.hears_a_majority() => Vec::new(),
-                // It remembers whom it has followed, or goes on to lead nobody.
+                // The node still reports its last known leader, or still acts as leader without a majority.
                 Some(_) if started => self.for_others().await,
                 Some(leader) => self.for_leader(leader).await,
                 None => self.for_others().await,
             };
-            // It may have started while others were asked.
+            // Startup may have completed while the peers were being probed.
             let is_over = !started && self.waiting.0.started.load(Ordering::Acquire);
             if reasons.is_empty() || is_over {
                 (since, said) = (None, None);
@@ -136,7 +137,7 @@ impl Lookout {
                     .as_ref()
                     .is_none_or(|(before, at)| *before != reasons || at.elapsed() >= REPEAT_PERIOD);
                 if is_new && since.elapsed() >= SILENT_FOR {
-                    tracing::warn!("this node waits: {}", reasons.join("; "));
+                    tracing::warn!("this node is waiting: {}", reasons.join("; "));
                     said = Some((reasons.clone(), Instant::now()));
                 }
                 self.waiting.set(reasons);
@@ -145,28 +146,28 @@ impl Lookout {
         }
     }
 
-    /// Whether a majority has answered lately, if it ever did.
+    /// Whether a majority has responded recently. Also true if none has responded yet.
     fn hears_a_majority(&self) -> bool {
         let age = self.certainty.upgrade().and_then(|certainty| certainty.age());
         age.is_none_or(|age| age < MAJORITY_SILENT_MAX)
     }
 
-    /// Somebody leads, and this node has not started.
+    /// Returns the reasons for a node that knows a leader but is still starting.
     async fn for_leader(&self, leader: u64) -> Vec<String> {
         if leader == self.peers.own.node {
-            return vec!["this node leads, and is about to begin".to_owned()];
+            return vec!["this node is the leader and is about to start serving".to_owned()];
         }
         match self.ask(leader).await {
-            Ok(_) => vec![format!("node {leader} leads, and this node takes the log over")],
-            // It may be the leader of before: a node remembers whom it has followed.
+            Ok(_) => vec![format!("node {leader} is the leader; this node is catching up with the Raft log")],
+            // This may be a former leader: a node remembers the last leader that it followed.
             Err(why) => match self.for_others().await {
                 reasons if reasons.len() > 1 => reasons,
-                _ => vec![format!("{why} (it leads, as far as this node knows)")],
+                _ => vec![format!("{why} (the last known leader)")],
             },
         }
     }
 
-    /// Nobody leads.
+    /// Returns the reasons for a node that has no working leader.
     async fn for_others(&self) -> Vec<String> {
         let members = self.raft.metrics().borrow_watched().membership_config.clone();
         let members = members.membership();
@@ -185,19 +186,20 @@ impl Lookout {
             let listed = self.peers.places.listed(own.node).map(String::as_str);
             return vec![match (agreed, listed) {
                 (Some(agreed), Some(listed)) if agreed != listed => format!(
-                    "no leader has called. The others look for this node at {agreed}, and PEERS says {listed}: they are \
-                     told so; else tell them, `serverv2 cluster add {}={listed}` at one of them",
+                    "no leader has connected. The other nodes expect this node at {agreed}, but PEERS lists \
+                     {listed}. They are being notified; if that fails, run `serverv2 cluster add {}={listed}` on \
+                     one of them",
                     own.node
                 ),
-                _ => "a majority is there, and is about to elect a leader".to_owned(),
+                _ => "a majority is reachable and is about to elect a leader".to_owned(),
             }];
         }
         let text =
-            format!("no node leads: {needed} of {} voters must be there, {here} are", voters.len());
+            format!("no leader: {needed} of {} voters are required, {here} reachable", voters.len());
         std::iter::once(text).chain(missing).collect()
     }
 
-    /// This node is in no cluster yet.
+    /// Returns the reasons for a node that is not yet in a cluster.
     async fn for_first_cluster(&self) -> Vec<String> {
         let own = &self.peers.own;
         let others = own.listed.iter().copied().filter(|id| *id != own.node);
@@ -215,10 +217,11 @@ impl Lookout {
         if reasons.is_empty() {
             let first = own.listed.first().copied().unwrap_or(own.node);
             reasons.push(if first == own.node {
-                "all listed nodes are there: the cluster is about to be formed".to_owned()
+                "all listed nodes are reachable: the cluster is about to be formed".to_owned()
             } else {
                 format!(
-                    "node {first} at {} forms the cluster when it reaches all listed nodes, as this one does",
+                    "node {first} at {} will form the cluster once it can reach all listed nodes, as this node \
+                     already can",
                     self.place(first)
                 )
             });
@@ -226,8 +229,8 @@ impl Lookout {
         reasons
     }
 
-    /// What is wrong with this node's own place in PEERS. Said only where nobody listens there: behind a translation
-    /// of addresses it may rightly be another one than that of the listener.
+    /// Describes what is wrong with this node's own address in PEERS. Reports a problem only if nothing listens there,
+    /// because behind NAT the address may correctly differ from the listener's.
     async fn own_place(&self) -> Option<String> {
         let listed = self.peers.places.listed(self.peers.own.node)?;
         let why = knock(&self.peers, listed).await.err()?;
@@ -236,11 +239,11 @@ impl Lookout {
         Some(match port {
             Some(port) if port != bound => {
                 format!(
-                    "this node listens on {bound} but PEERS says {port}: correct PEERS, or set PEER_BIND"
+                    "this node listens on {bound} but PEERS lists {port}: correct PEERS, or set PEER_BIND"
                 )
             }
             _ => format!(
-                "this node listens on {} but PEERS says {listed}, where it does not reach itself: {why}",
+                "this node listens on {} but PEERS lists {listed}, where it cannot reach itself: {why}",
                 self.bound
             ),
         })
@@ -250,11 +253,11 @@ impl Lookout {
         self.peers.places.of(node).into_iter().next().unwrap_or_else(|| "?".to_owned())
     }
 
-    /// Whether a node is in a cluster; or why that is not known.
+    /// Returns whether a node is in a cluster, or why it could not be reached.
     async fn ask(&self, node: u64) -> Result<bool, String> {
         let at = self.place(node);
         let Some(mut link) = self.peers.link(node) else {
-            return Err(format!("node {node}: nobody has said where it is"));
+            return Err(format!("node {node}: address unknown"));
         };
         match link.greet().await {
             Ok(card) => Ok(card.formed),

@@ -1,4 +1,4 @@
-//! Follows openraft while a node runs.
+//! Background tasks that monitor openraft's metrics.
 
 use std::sync::{Arc, Weak};
 
@@ -17,7 +17,7 @@ use crate::state::records::Broken;
 use crate::types::TypeConfig;
 use crate::types::error::StopReason;
 
-/// Follows openraft's state: starts and stops the log clock, and tells when all is over.
+/// Monitors openraft's state: starts and stops the log clock, and publishes the stop reason when consensus ends.
 pub(super) async fn supervise(
     raft: Raft,
     clock: Arc<LogClock>,
@@ -25,7 +25,7 @@ pub(super) async fn supervise(
     stores: Weak<Stores>,
     stop: watch::Sender<Option<StopReason>>,
 ) {
-    // All metrics change with each entry; these say how it ended, but only when it has.
+    // The full metrics change with every entry, so they are read only at the end, for the stop reason.
     let (mut metrics, all) = (raft.server_metrics(), raft.metrics());
     drop(raft);
     let reason = loop {
@@ -35,23 +35,23 @@ pub(super) async fn supervise(
             changed = metrics.changed() => if changed.is_err() {
                 clock.set_leading(false, ground::now());
                 let running = all.borrow_watched().running_state.clone();
-                // However it ends, openraft says so last, unless it panicked.
+                // openraft always publishes its stop reason last, unless it panicked.
                 break running.map_or_else(|fatal| reason(&fatal, &stores), |()| StopReason::Panicked);
             },
             error = broken.happened() => break storage(&error),
         }
     };
     match &reason {
-        StopReason::Shutdown => tracing::info!("consensus has stopped"),
+        StopReason::Shutdown => tracing::info!("consensus stopped"),
         StopReason::Storage(_) | StopReason::Panicked => {
-            tracing::error!(%reason, "consensus is broken, the process must be restarted");
+            tracing::error!(%reason, "consensus failed; the process must be restarted");
         }
     }
     stop.send_replace(Some(reason));
 }
 
-/// Counts the leaders that this node gets to know, until consensus stops. One that followed another at once
-/// may be missed; the term says so.
+/// Counts the elections that this node observes, until consensus stops. Leaders in quick succession may be missed; the
+/// term still shows them.
 pub(super) async fn count_elections(raft: Raft, counters: Arc<Counters>) {
     let mut metrics = raft.server_metrics();
     drop(raft);
@@ -80,7 +80,7 @@ fn reason(fatal: &Fatal<TypeConfig>, stores: &Weak<Stores>) -> StopReason {
         Fatal::Stopped => StopReason::Shutdown,
         Fatal::Panicked => StopReason::Panicked,
         Fatal::StorageError(error) => {
-            // What came first, in its own words, if the stores aren't closed already.
+            // Prefer the original storage error, if the stores are still open.
             let failed = stores.upgrade().and_then(|stores| stores.failed());
             storage(&failed.unwrap_or_else(|| StorageError::Stopped(error.to_string())))
         }

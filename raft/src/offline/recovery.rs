@@ -1,8 +1,8 @@
-//! A cluster of one out of one survivor's folder.
+//! Recovers a single-node cluster from a surviving node's data directory.
 //!
-//! The membership is part of the log, so a new one is appended to it: this node alone, under a new cluster
-//! id, in a term above all that this node has voted in. It is committed at once, and with it everything
-//! before it: what was committed, and what this node's log holds beyond. What only others had is lost.
+//! The membership is part of the Raft log, so recovery appends a new one: only this node, with a new cluster id, in a
+//! term higher than any that this node has voted in. That entry is committed immediately, which commits every earlier
+//! entry in this node's log, whether or not it was committed before. Entries that only other nodes had are lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -19,20 +19,20 @@ use crate::disk::stores::Stores;
 use crate::types::codec::{self, LogRecord};
 use crate::types::{LogEntry, LogId, Member, Membership, Vote};
 
-/// Bytes of the log in memory while its last membership is looked for.
+/// Maximum number of log bytes held in memory while scanning for the last membership.
 const READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// Looks at a folder on which no node runs.
+/// Returns the status of a data directory that no node is running on.
 pub fn look_at(path: &Path) -> Result<Standing, OfflineError> {
     let stores = open(path, |node| Folder::open(path, node))?;
     Ok(State::of(&stores)?.standing)
 }
 
-/// Makes a cluster of one of the folder; gives how it stood before and how it stands now. Begun again after
-/// its process died in between, it is done all the same.
+/// Turns the directory into a single-node cluster, and returns its status before and after. Safe to run again after a
+/// crash.
 pub fn recover(path: &Path) -> Result<(Standing, Standing), OfflineError> {
     let stores = open(path, |node| {
-        // Nothing is begun with a folder that can't be.
+        // Check that the directory can be opened before marking it as unfinished.
         let folder = match Folder::open(path, node) {
             Err(StorageError::Unfinished { what: Undertaking::Recovery, .. }) => None,
             opened => Some(opened?),
@@ -57,7 +57,7 @@ pub fn recover(path: &Path) -> Result<(Standing, Standing), OfflineError> {
     durably(|done| stores.log.append(vec![entry], done))?;
     step("appended");
     stores.log.save_committed(codec::encode_log_id(id))?;
-    // It is written with the next commit.
+    // The commit index is only written with the next log write, so force one.
     durably(|done| stores.log.save_vote(vote, done))?;
     step("committed");
     let after = State::of(&stores)?.standing;
@@ -65,7 +65,7 @@ pub fn recover(path: &Path) -> Result<(Standing, Standing), OfflineError> {
     Ok((before, after))
 }
 
-/// Where tests let this process die.
+/// Failpoint at which tests can kill the process.
 fn step(_name: &str) {
     #[cfg(feature = "failpoints")]
     {
@@ -82,10 +82,10 @@ fn open(
     Ok(Stores::of(open(node)?, 0)?.0)
 }
 
-/// What a folder holds.
+/// Raft state read from a data directory.
 struct State {
     standing: Standing,
-    /// What its cluster says of this node; nothing if it is not of it any more.
+    /// This node's membership record, or the default if it is no longer a member.
     member: Member,
     last: Option<LogId>,
     vote: Option<Vote>,

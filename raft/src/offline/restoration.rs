@@ -1,7 +1,7 @@
-//! A new data folder out of a backup.
+//! Restores a backup into a new data directory.
 //!
-//! It is as if the node had got the backup as a snapshot: an empty log that goes on behind the backup's index,
-//! the machine, the records. Its only member is this node.
+//! The result is the same as if the node had received the backup as a snapshot: the state machine, the records, and an
+//! empty Raft log that continues after the backup's index. This node is the only member.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -23,18 +23,18 @@ use crate::node::INCARNATION_BITS;
 use crate::types::codec;
 use crate::types::{LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
 
-/// Bytes read at once.
+/// Size of the read buffer.
 const BUFFER_BYTES: usize = 256 * 1024;
-/// Pieces between the file and the folder.
+/// Maximum number of chunks queued between the file reader and the directory writer.
 const PIECES_WAITING_MAX: usize = 4;
 
-/// Told how many bytes are done, and of how many.
+/// Progress callback. Receives the bytes done and the total.
 type Far<'a> = &'a (dyn Fn(u64, u64) + Sync);
 
-/// A file, and how far it is read.
+/// File reader that reports its progress.
 struct Watched<'a> {
     file: File,
-    /// What was done before it, and what is to be done in all.
+    /// Bytes read so far and the total to read, across both passes.
     done: u64,
     of: u64,
     far: Far<'a>,
@@ -49,13 +49,13 @@ impl Read for Watched<'_> {
     }
 }
 
-/// Reads a backup to its end, and says what it says of itself if all of it is what was written.
+/// Reads a whole backup, verifies its integrity and returns its metadata.
 pub fn check_backup(file: &Path) -> Result<BackupAbout, OfflineError> {
     open(file, 0, &|_, _| {})?.check().map_err(|why| OfflineError::Backup(file.into(), why))
 }
 
-/// Fills a new folder from a backup, for a node that others reach at `address` (empty: nobody needs to).
-/// A backup that is not whole is refused before the folder is made: it is read twice.
+/// Restores a backup into a new directory, for a node that peers reach at `address` (empty if it has no peers). The
+/// file is read twice, so that a damaged backup is rejected before the directory is created.
 pub fn restore(
     file: &Path,
     folder: &Path,
@@ -65,7 +65,7 @@ pub fn restore(
 ) -> Result<BackupAbout, OfflineError> {
     let about = open(file, 0, far)?.check();
     let about = about.map_err(|why| OfflineError::Backup(file.into(), why))?;
-    // A node that was in the cluster goes on counting where it was, or its requests would be taken for old.
+    // A former member continues its incarnation numbers. Otherwise its requests would be treated as stale.
     let boots = boots_of(file, node)?;
     let begun = Folder::begin(folder, node.0, Undertaking::Restore)?;
     let (stores, _) = Stores::of(begun, boots)?;
@@ -96,7 +96,7 @@ pub fn restore(
     Ok(about)
 }
 
-/// For the first or the second reading.
+/// Opens the backup for the first (`before` = 0) or second (`before` = 1) pass.
 fn open<'a>(
     file: &Path,
     before: u64,
@@ -119,7 +119,7 @@ fn meta(last: LogId, node: NodeId, member: Member) -> Result<SnapshotMeta, Stora
     })
 }
 
-/// Takes the file in as if a peer sent it; gives what is to be published.
+/// Ingests the file like a snapshot from a peer. Returns the snapshot file to publish.
 fn fill(
     stores: &Arc<Stores>,
     file: &Path,
@@ -135,19 +135,19 @@ fn fill(
         let reading = scope.spawn(move || -> Result<(), String> {
             while let Some(part) = reader.next()? {
                 if to.blocking_send(part).is_err() {
-                    // The other side says why.
+                    // The receiver reports the error.
                     return Ok(());
                 }
             }
             Ok(())
         });
         let filled = receive(stores, meta, about.index, &head, parts);
-        let read = reading.join().map_err(|_| "reading it panicked".to_owned())?;
+        let read = reading.join().map_err(|_| "the reader thread panicked".to_owned())?;
         read.and(filled)
     })
 }
 
-/// How often the folder was opened from which this node's newest process in the backup came.
+/// Returns the boot count encoded in this node's latest incarnation in the backup, or 0 if it has none.
 fn boots_of(file: &Path, node: NodeId) -> Result<u64, OfflineError> {
     let refused = |why: String| OfflineError::Backup(file.into(), why);
     let mut reader = open(file, 0, &|_, _| {})?;

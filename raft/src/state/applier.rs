@@ -1,12 +1,12 @@
-//! The one thread that changes the replicated state.
+//! The applier: the only thread that modifies the replicated state.
 //!
-//! For each entry it takes the write lock, lets the machine apply it, notes its index and publishes
-//! the effects, all under that lock; then it answers the waiters. Who reads under the read lock thus
-//! sees the state at one index, and the feed holds exactly what came before it.
+//! For each entry it takes the write lock, applies the entry to the state machine, records its index and publishes the
+//! effects. It then releases the lock and completes the waiting requests. A reader holding the read lock therefore sees
+//! the state at one index, with the feed published exactly up to that index.
 //!
-//! It does no IO and never waits for anybody: the feed is bounded and drops, waiters are told without
-//! waiting. A panic of the machine would be a defect; it ends the thread, openraft then gets an error
-//! instead of an answer, and the node stops rather than go on with half an entry.
+//! The applier does no I/O and never blocks on consumers: the feed is bounded and drops on overflow, and waiters are
+//! notified without blocking. A panic in the state machine is a bug. It ends the thread, openraft receives an error,
+//! and the node stops instead of continuing with a partly applied entry.
 
 use std::io;
 use std::sync::Arc;
@@ -25,13 +25,13 @@ use crate::ground;
 use crate::types::answer::Answer;
 use crate::types::{Batch, LogEntry, LogId, StoredMembership, TypeConfig};
 
-/// Pieces of work on their way to the thread; openraft waits for each, so there are few.
+/// Capacity of the applier's work queue. It can be small because openraft waits for each item.
 pub(crate) const WORK_MAX: usize = 16;
 
-/// An entry and openraft's own wish to know when it is applied.
+/// An entry, and the responder that notifies openraft once it is applied.
 pub(crate) type Applicable = (LogEntry, Option<ApplyResponder<TypeConfig>>);
 
-/// What the thread is asked to do; `done` says when it has.
+/// Work item for the applier thread. `done` signals completion.
 pub(crate) enum Work {
     Apply { entries: Vec<Applicable>, done: oneshot::Sender<()> },
     Install { state: Box<State>, done: oneshot::Sender<()> },
@@ -42,15 +42,15 @@ pub(crate) struct Applier {
     pub(crate) feed: FeedSender,
     pub(crate) requests: Arc<Requests>,
     pub(crate) clock: Arc<LogClock>,
-    /// Told when this very process is counted out.
+    /// Notified when this process is marked dead.
     pub(crate) counted_out: Arc<Notify>,
-    /// Told when the records in memory want a checkpoint.
+    /// Notified when the in-memory records need a checkpoint.
     pub(crate) checkpoint: Arc<Notify>,
     pub(crate) counters: Arc<Counters>,
 }
 
 impl Applier {
-    /// Starts the thread; it ends when the sender is dropped.
+    /// Starts the thread, which exits when the returned sender is dropped.
     pub(crate) fn start(self) -> Result<mpsc::Sender<Work>, io::Error> {
         #[cfg(feature = "failpoints")]
         crate::failpoints::arm();
@@ -65,7 +65,7 @@ impl Applier {
         }
     }
 
-    /// The same on a runtime that has only one thread.
+    /// Async version of `run`, for a single-threaded runtime.
     #[cfg(feature = "simulation")]
     pub(crate) async fn run_beside(self, mut work: mpsc::Receiver<Work>) {
         while let Some(work) = work.recv().await {
@@ -89,7 +89,7 @@ impl Applier {
                 done
             }
         };
-        // openraft does not listen any more when it is being stopped.
+        // openraft drops the receiver during shutdown.
         let _ = done.send(());
     }
 
@@ -155,7 +155,7 @@ impl Applier {
         }
     }
 
-    /// A snapshot replaces everything.
+    /// Replaces the whole state with a snapshot.
     fn install(&self, state: State) {
         let applied = state.applied;
         let index = applied.map_or(0, |applied| applied.index);
@@ -164,13 +164,13 @@ impl Applier {
         self.replica.tell_level(state.machine.level());
         let before = std::mem::replace(&mut *guard, state);
         self.feed.reset(index);
-        // Whoever waits for an entry that the snapshot contains gets the remembered answer.
+        // Complete pending requests that the snapshot covers, using their cached outcomes.
         for request in self.requests.waited_for() {
             if let Some(outcome) = guard.machine.answered(request) {
                 self.requests.complete(request, &Answer { index, outcome: outcome.clone() });
             }
         }
-        // That this process was counted out may be among what the snapshot spares it.
+        // The entries that the snapshot skips may have marked this process dead.
         if self.is_counted_out(&guard.machine) {
             self.counted_out.notify_one();
         }
@@ -178,7 +178,7 @@ impl Applier {
         self.replica.tell_membership();
         self.replica.tell_applied(applied);
         self.clock.applied(at, ground::now());
-        // Freeing a large state takes its time; nobody waits for this lock meanwhile.
+        // Freeing a large state is slow, so do it after releasing the lock.
         drop(before);
     }
 
@@ -202,7 +202,7 @@ mod tests {
     const ONE: (NodeId, Incarnation) = (NodeId(1), Incarnation(4));
     const OTHER: (NodeId, Incarnation) = (NodeId(2), Incarnation(1));
 
-    /// A state after these commands, each of a process.
+    /// Returns the state after applying the commands, each proposed by the given process.
     fn state_after(commands: &[((NodeId, Incarnation), Command)]) -> State {
         let mut state = State::default();
         for (index, ((node, incarnation), command)) in (1..).zip(commands) {
@@ -237,9 +237,9 @@ mod tests {
         let gone = NodeGone { node: ONE.0, incarnation: ONE.1, grace_ms: 0 };
         let of_former = (ONE.0, Incarnation(3));
         applier.install(state_after(&[(of_former, up()), (OTHER, up())]));
-        assert!(!is_told(), "that was another process");
+        assert!(!is_told(), "only an earlier incarnation is dead");
         applier.install(state_after(&[(ONE, up()), (OTHER, up())]));
-        assert!(!is_told(), "it counts");
+        assert!(!is_told(), "the process is live");
         applier.install(state_after(&[(ONE, up()), (OTHER, up()), (OTHER, gone.into())]));
         assert!(is_told());
     }

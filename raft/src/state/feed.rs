@@ -1,10 +1,9 @@
-//! What was applied, in log order, for the one who delivers it.
+//! The effect feed: applied entries in log order, for the task that delivers their effects.
 //!
-//! The queue is bounded. When its reader is so far behind that it is full, everything in it is dropped
-//! and replaced by one [`FeedItem::Reset`]: the reader must then look at the state
-//! ([`crate::Cluster::read`]), go on from the index of that look, and ignore what it gets from the
-//! feed up to that index. The same happens after a snapshot was installed. So a slow reader costs
-//! bounded memory and never slows down the applier.
+//! The queue is bounded. If the reader lags until it is full, its contents are replaced by one [`FeedItem::Reset`]. The
+//! reader must then read the state ([`crate::Cluster::read`]), resume from the index of that read, and skip feed items
+//! up to that index. Installing a snapshot also resets the feed. A slow reader therefore uses bounded memory and never
+//! slows down the applier.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,19 +12,19 @@ use parking_lot::Mutex;
 use serverv2_machine::AppliedEntry;
 use tokio::sync::Notify;
 
-/// Entries waiting for the reader; one more resets the feed.
+/// Maximum number of queued entries. Exceeding it resets the feed.
 const FEED_ENTRIES_MAX: usize = 16_384;
-/// Answers and effects in them; more resets the feed.
+/// Maximum total number of outcomes and effects in the queued entries. Exceeding it resets the feed.
 const FEED_FACTS_MAX: usize = 262_144;
 
-/// One step of the feed.
+/// An item of the effect feed.
 #[derive(Clone, Debug)]
 pub enum FeedItem {
     /// An entry was applied.
     Applied(AppliedEntry),
-    /// Something is missing: look at the state. It is that of this index or a later one.
+    /// Entries were skipped, so the reader must read the state again.
     Reset {
-        /// The last index that the state contains for sure.
+        /// The state is at this index or a later one.
         index: u64,
     },
 }
@@ -34,7 +33,8 @@ pub enum FeedItem {
 struct Queue {
     items: VecDeque<FeedItem>,
     facts: usize,
-    /// Nothing is published before a reader is there: what a restart replays is nobody's news.
+    /// Whether a reader is attached. Nothing is published before that, so entries replayed at startup are not delivered
+    /// again.
     open: bool,
     closed: bool,
 }
@@ -45,15 +45,15 @@ struct Shared {
     filled: Notify,
 }
 
-/// The publishing end; the applier has it.
+/// Sending half of the feed, owned by the applier.
 #[derive(Default)]
 pub(crate) struct FeedSender(Arc<Shared>);
 
-/// Starts and ends a feed from beside the applier.
+/// Handle for opening the feed from outside the applier.
 #[derive(Clone)]
 pub(crate) struct FeedGate(Arc<Shared>);
 
-/// The reading end. There is one.
+/// Receiving half of the feed. There is only one.
 pub struct EffectFeed(Arc<Shared>);
 
 impl FeedSender {
@@ -72,7 +72,7 @@ impl FeedSender {
         #[cfg(not(feature = "failpoints"))]
         let full = false;
         if full || queue.items.len() >= FEED_ENTRIES_MAX || queue.facts + facts > FEED_FACTS_MAX {
-            crate::seldom!(warn, ""; raft.index = entry.index, "the effect feed is full and starts over");
+            crate::seldom!(warn, ""; raft.index = entry.index, "the effect feed is full; resetting it");
             queue.reset(entry.index);
         } else {
             queue.facts += facts;
@@ -100,7 +100,7 @@ impl Drop for FeedSender {
 }
 
 impl FeedGate {
-    /// From here on entries are published.
+    /// Starts publishing entries and returns the receiver.
     pub(crate) fn open(&self) -> EffectFeed {
         self.0.queue.lock().open = true;
         EffectFeed(Arc::clone(&self.0))
@@ -108,7 +108,7 @@ impl FeedGate {
 }
 
 impl EffectFeed {
-    /// The next step; `None` when the node has stopped and everything was read.
+    /// Receives the next item. Returns `None` once the node has stopped and the queue is empty.
     pub async fn recv(&mut self) -> Option<FeedItem> {
         loop {
             {
@@ -123,7 +123,7 @@ impl EffectFeed {
                     return None;
                 }
             }
-            // A publication between the look and this is remembered by `Notify`.
+            // `Notify` stores a permit, so an item published since the check above is not missed.
             self.0.filled.notified().await;
         }
     }

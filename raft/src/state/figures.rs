@@ -1,7 +1,7 @@
-//! What this process has counted of consensus, for whoever watches the node.
+//! Consensus metrics of this process.
 //!
-//! Plain numbers that only grow, from zero at each start; where the node stands is in `types/status.rs`. Counting
-//! is an atomic add, reading takes no lock, and nothing in this crate decides anything by it.
+//! The counters are monotonic and start at zero on each start; the node's current status is in `types/status.rs`.
+//! Updates are atomic adds and reads take no lock. No logic in this crate depends on them.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +12,7 @@ use serverv2_storage::{Durations, HistogramCounts, Sizes};
 use crate::types::answer::Answer;
 use crate::types::error::ProposeError;
 
-/// The counters, shared by those who count.
+/// The counters, shared by all components that update them.
 #[derive(Default)]
 pub(crate) struct Counters {
     elections: AtomicU64,
@@ -27,56 +27,56 @@ pub(crate) struct Counters {
     sizes: Arc<Sizes>,
 }
 
-/// The figures at one moment.
+/// A snapshot of the consensus metrics.
 #[derive(Clone, Debug)]
 pub struct Figures {
-    /// Leaders that this node has seen elected: pairs of a node and a term, each counted once.
+    /// Elections that this node has observed. Each pair of leader and term counts once.
     pub elections: u64,
-    /// Entries applied here.
+    /// Entries applied on this node.
     pub entries_applied: u64,
-    /// Commands in those entries, whichever node proposed them.
+    /// Commands in those entries, from any node.
     pub commands_applied: u64,
-    /// Proposals of this node by what its caller was told.
+    /// This node's proposals, by the outcome returned to the caller.
     pub proposals: Proposals,
-    /// Time from a proposal to its answer, which comes when it is applied here.
+    /// Time from submitting a proposal until it is applied on this node.
     pub answers: HistogramCounts,
-    /// Time that the log's writer waited for the disk, for each commit.
+    /// Time that the log writer waited for the disk, per commit.
     pub syncs: HistogramCounts,
-    /// How large each entry is that the log's writer has made durable.
+    /// Sizes of the entries that the log writer has made durable.
     pub sizes: HistogramCounts,
 }
 
-/// Proposals by outcome. A caller that went away without waiting is not among them.
+/// Proposal counts by outcome. Excludes proposals whose caller stopped waiting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Proposals {
-    /// Applied: the state changed as asked.
+    /// Applied successfully.
     pub acknowledged: u64,
-    /// Applied, and refused by the machine; or too large to be proposed.
+    /// Rejected by the state machine, or too large to propose.
     pub refused: u64,
-    /// Never proposed: a full queue, no leader in time, or a node that is stopping.
+    /// Never proposed: the queue was full, no leader was found in time, or the node was stopping.
     pub busy: u64,
-    /// No answer in time: it may have happened.
+    /// Timed out with an unknown outcome. The proposal may have been applied.
     pub unknown: u64,
 }
 
 impl Counters {
-    /// With what storage counts of the log's writer: its times, and the entries' sizes.
+    /// Creates counters that share the log writer's histograms of sync times and entry sizes.
     pub(crate) fn with(syncs: Arc<Durations>, sizes: Arc<Sizes>) -> Self {
         Self { syncs, sizes, ..Self::default() }
     }
 
-    /// Another leader, or the same one in another term.
+    /// Records a new leader, or the same leader in a new term.
     pub(crate) fn elected(&self) {
         add(&self.elections, 1);
     }
 
-    /// An entry with so many commands was applied.
+    /// Records an applied entry with the given number of commands.
     pub(crate) fn applied(&self, commands: usize) {
         add(&self.entries, 1);
         add(&self.commands, commands as u64);
     }
 
-    /// A proposal has ended, after so long.
+    /// Records the outcome and latency of a proposal.
     pub(crate) fn proposed(&self, outcome: &Result<Answer, ProposeError>, after: Duration) {
         if outcome.is_ok() {
             self.answers.add(after);
@@ -90,7 +90,7 @@ impl Counters {
         add(counter, 1);
     }
 
-    /// All of it.
+    /// Returns a snapshot of all counters.
     pub(crate) fn read(&self) -> Figures {
         let get = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
         Figures {

@@ -1,31 +1,30 @@
-//! Log time on this node: the time that stands in proposals.
+//! This node's clock for log time, the timestamp in proposals.
 //!
-//! It advances with the monotonic clock of whoever leads, and continues from the newest log time that
-//! was applied. A follower estimates it: it knows the newest applied time, and counts on from there for
-//! as long as it hears the leader. When it becomes the leader itself it continues from that estimate,
-//! which ends at the moment it last heard the old one. So no wall clock can move it, and neither a stop
-//! of the whole cluster nor the time without a leader counts against a player.
+//! Log time advances with the leader's monotonic clock, continuing from the newest applied log time. A follower
+//! estimates it by counting on from the newest applied time for as long as it receives messages from the leader. A new
+//! leader continues from its estimate, which stopped at the last message from the old leader. The wall clock therefore
+//! cannot affect log time, and players are not charged for a full cluster stop or for time without a leader.
 //!
-//! Nor does the time in which nobody could have done anything: the leader's clock goes on only by its pulse
-//! (`consensus/pace.rs`), which rests while the process stands still (a paused container, a machine that is moved) and
-//! while the leader has no majority.
+//! Nor are they charged for other periods in which they could not act: the leader's clock advances only on ticks
+//! (`consensus/pace.rs`), which stop while the process is paused (a paused container, a VM migration) and while the
+//! leader has no majority.
 
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serverv2_machine::LogTime;
 
-/// The log clock of a node. The caller brings the monotonic time.
+/// A node's log clock. The caller supplies the monotonic time.
 #[derive(Default)]
 pub(crate) struct LogClock(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     at: LogTime,
-    /// When `at` was right; `None`: nobody leads, as far as is known here.
+    /// The instant that `at` corresponds to. `None` if no leader is known.
     since: Option<Instant>,
     leading: bool,
-    /// When a leader was last heard.
+    /// When the last message from a leader was received.
     heard: Option<Instant>,
 }
 
@@ -34,7 +33,7 @@ impl State {
         self.at.plus_ms(self.passed_ms(now))
     }
 
-    /// Since `at` was right.
+    /// Returns the log time elapsed since `at`, in milliseconds.
     fn passed_ms(&self, now: Instant) -> u64 {
         let Some(since) = self.since else { return 0 };
         let passed = if self.leading {
@@ -48,12 +47,12 @@ impl State {
 }
 
 impl LogClock {
-    /// The log time by what is known here.
+    /// Returns this node's estimate of the log time.
     pub(crate) fn read(&self, now: Instant) -> LogTime {
         self.0.lock().read(now)
     }
 
-    /// The leader lives, and has a majority.
+    /// Advances the leader's clock. Called while the leader is running and has a majority.
     pub(crate) fn beat(&self, now: Instant) {
         let mut state = self.0.lock();
         if !state.leading {
@@ -62,13 +61,13 @@ impl LogClock {
         let Some(since) = state.since else { return };
         let passed = state.passed_ms(now);
         state.at = state.at.plus_ms(passed);
-        // What is left of a millisecond counts with the next pulse; a pause does not.
+        // Carry the sub-millisecond remainder over to the next tick, but discard a pause.
         let counted = since + Duration::from_millis(passed);
         let paused = now.saturating_duration_since(since) > PULSE_MAX;
         state.since = Some(if paused { now } else { counted });
     }
 
-    /// An entry with this time was applied.
+    /// Records that an entry with this log time was applied.
     pub(crate) fn applied(&self, at: LogTime, now: Instant) {
         let mut state = self.0.lock();
         if at > state.read(now) {
@@ -77,13 +76,13 @@ impl LogClock {
         }
     }
 
-    /// A leader was heard: while this node follows, time has passed until then.
+    /// Records a message from a leader. A follower's clock advances up to that instant.
     pub(crate) fn heard(&self, now: Instant) {
         let mut state = self.0.lock();
         if state.since.is_none() {
             state.since = Some(now);
         }
-        // Nothing passed between the last word of one leader and the first of the next.
+        // Do not count the gap between the last message of one leader and the first of the next.
         if state.heard.is_some_and(|before| now.saturating_duration_since(before) > SILENCE_MAX) {
             state.at = state.read(now);
             state.since = Some(now);
@@ -91,12 +90,12 @@ impl LogClock {
         state.heard = Some(now);
     }
 
-    /// This node leads, or it does not.
+    /// Records whether this node is the leader.
     pub(crate) fn set_leading(&self, leading: bool, now: Instant) {
         let mut state = self.0.lock();
         if leading != state.leading {
             state.at = state.read(now);
-            // Until another leader is heard nothing passes.
+            // After stepping down, the clock stops until a message from another leader arrives.
             state.since = leading.then_some(now);
             state.leading = leading;
             state.heard = None;
@@ -104,9 +103,9 @@ impl LogClock {
     }
 }
 
-/// What counts at most from one pulse of a leader to the next.
+/// Maximum advance of the leader's clock between two ticks.
 const PULSE_MAX: Duration = Duration::from_millis(500);
-/// Silence of the leader after which the time until its next word does not count.
+/// A gap between leader messages that is longer than this does not count as log time.
 const SILENCE_MAX: Duration = Duration::from_secs(1);
 
 #[cfg(test)]
@@ -119,7 +118,7 @@ mod tests {
         let after = |ms| start + Duration::from_millis(ms);
         let clock = LogClock::default();
         clock.applied(LogTime(1000), start);
-        assert_eq!(clock.read(after(500)), LogTime(1000), "nobody leads");
+        assert_eq!(clock.read(after(500)), LogTime(1000), "there is no leader");
         clock.set_leading(true, after(500));
         clock.set_leading(true, after(600));
         assert_eq!(clock.read(after(700)), LogTime(1200));
@@ -140,18 +139,18 @@ mod tests {
         let clock = LogClock::default();
         clock.applied(LogTime(1000), start);
         clock.beat(after(100));
-        assert_eq!(clock.read(after(200)), LogTime(1000), "it does not lead");
+        assert_eq!(clock.read(after(200)), LogTime(1000), "not the leader");
         clock.set_leading(true, start);
         for pulse in 1..=1_000 {
             clock.beat(after(pulse * 15_700));
         }
-        assert_eq!(clock.read(after(15_700_000)), LogTime(16_700), "no part of a pulse is lost");
+        assert_eq!(clock.read(after(15_700_000)), LogTime(16_700), "sub-millisecond remainders are kept");
         let minute = 60_000_000;
         let paused = clock.read(after(15_700_000 + minute));
         assert_eq!(paused, LogTime(17_200));
         clock.beat(after(15_700_000 + minute));
         assert_eq!(clock.read(after(15_700_000 + minute)), paused);
-        assert_eq!(clock.read(after(15_900_000 + minute)), LogTime(17_400), "and goes on");
+        assert_eq!(clock.read(after(15_900_000 + minute)), LogTime(17_400), "the clock resumes");
     }
 
     #[test]
@@ -165,11 +164,11 @@ mod tests {
             clock.heard(after(ms));
         }
         assert_eq!(clock.read(after(300)), LogTime(1300));
-        assert_eq!(clock.read(after(5_000)), LogTime(1300), "nothing was heard since");
+        assert_eq!(clock.read(after(5_000)), LogTime(1300), "no leader message since then");
         clock.set_leading(true, after(5_000));
-        assert_eq!(clock.read(after(5_010)), LogTime(1310), "the outage costs no time");
+        assert_eq!(clock.read(after(5_010)), LogTime(1310), "the outage does not count");
         clock.set_leading(false, after(5_010));
         clock.heard(after(9_000));
-        assert_eq!(clock.read(after(9_000)), LogTime(1310), "it goes on from where it stood");
+        assert_eq!(clock.read(after(9_000)), LogTime(1310), "the clock resumes where it stopped");
     }
 }

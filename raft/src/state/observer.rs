@@ -1,4 +1,4 @@
-//! Shows a simulation what consensus decided: on each node, before anybody is answered.
+//! Simulation hook that observes each entry that a node applies, before any reply is sent.
 
 use std::cell::RefCell;
 
@@ -8,21 +8,21 @@ use super::State;
 
 /// An entry that a node has just applied.
 pub struct Seen<'a> {
-    /// Where.
+    /// The node that applied it.
     pub node: NodeId,
     /// Index of the entry.
     pub index: u64,
     /// Term of the entry.
     pub term: u64,
-    /// The leader who appended it.
+    /// The leader that appended it.
     pub leader: NodeId,
-    /// What it says; `None` where it is consensus's own.
+    /// The payload. `None` for Raft's own blank and membership entries.
     pub entry: Option<&'a Entry>,
-    /// What became of its proposals.
+    /// The results of its proposals.
     pub applied: &'a [Applied],
-    /// The state behind it.
+    /// The state machine after the entry.
     pub machine: &'a Machine,
-    /// The records behind it.
+    /// The records after the entry.
     pub records: &'a dyn Records,
 }
 
@@ -32,12 +32,12 @@ thread_local! {
     static OBSERVER: RefCell<Option<Observer>> = const { RefCell::new(None) };
 }
 
-/// Shows every entry that a node of this thread applies from here on.
+/// Installs an observer for every entry that nodes on this thread apply from now on.
 pub fn observe(observer: impl FnMut(&Seen<'_>) + 'static) {
     OBSERVER.set(Some(Box::new(observer)));
 }
 
-/// The applier's hook.
+/// Called by the applier after each entry.
 pub(super) fn applied(node: NodeId, entry: Option<&Entry>, applied: &[Applied], state: &State) {
     let Some(id) = state.applied else { return };
     OBSERVER.with_borrow_mut(|observer| {

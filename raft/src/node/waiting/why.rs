@@ -1,4 +1,4 @@
-//! Why a peer is not reached, for somebody who has to mend it.
+//! Explains to an operator why a peer is unreachable.
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -9,10 +9,10 @@ use crate::transport::handshake::{HandshakeError, NO_MEMBER, WRONG_SECRET};
 use crate::transport::link::CallError;
 use crate::transport::peers::Peers;
 
-/// Time for a port to take a connection.
+/// Timeout for the TCP connection probe.
 const KNOCK_PATIENCE: Duration = Duration::from_millis(500);
 
-/// `node 2 at game2:18102: connection refused`.
+/// Describes a failed peer request, for example `node 2 at game2:18102: connection refused`.
 pub(super) async fn why(peers: &Peers, node: u64, at: &str, error: &CallError) -> String {
     let (at, why) = match error {
         CallError::Connect(_, at, HandshakeError::Io(error)) => (at.as_str(), broken(error)),
@@ -24,12 +24,12 @@ pub(super) async fn why(peers: &Peers, node: u64, at: &str, error: &CallError) -
         CallError::Connect(_, at, HandshakeError::Refused(why) | HandshakeError::RefusedThere(why))
             if why.contains(WRONG_SECRET) =>
         {
-            let text = "wrong cluster secret: CLUSTER_SECRET must be the same at all nodes";
+            let text = "wrong cluster secret: CLUSTER_SECRET must be the same on all nodes";
             (at.as_str(), text.to_owned())
         }
         CallError::Connect(_, at, error) => (at.as_str(), error.to_string()),
         CallError::Late(_) => (at, match knock(peers, at).await {
-            Ok(()) => "it takes the connection and says nothing: it hangs, or that is no port for peers".to_owned(),
+            Ok(()) => "it accepts the connection but does not respond: it is hung, or this is not a peer port".to_owned(),
             Err(why) => why,
         }),
         CallError::Broken(_, error) => (at, broken(error)),
@@ -38,21 +38,21 @@ pub(super) async fn why(peers: &Peers, node: u64, at: &str, error: &CallError) -
     format!("node {node} at {at}: {why}")
 }
 
-/// A node in a cluster and one in none have met.
+/// Message for a node that is not in a cluster and has reached a peer that is.
 pub(super) fn in_a_cluster(own: u64, place: &str, node: u64, at: &str) -> String {
     format!(
-        "node {node} at {at}: its folder is not empty, it is in a cluster that does not know this node. Take this node \
-         in there with `serverv2 cluster add {own}={place}`"
+        "node {node} at {at}: its data directory is not empty, and its cluster does not include this node. To add \
+         this node, run `serverv2 cluster add {own}={place}` there"
     )
 }
 
-/// Whether somebody listens there; or why not.
+/// Checks that the address accepts connections, and returns the reason if it does not.
 pub(super) async fn knock(peers: &Peers, at: &str) -> Result<(), String> {
     match timeout(KNOCK_PATIENCE, peers.own.net.connect(at)).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(broken(&error)),
         Err(_) => {
-            Err("no answer: the machine is off or cut off, or a firewall drops the connection"
+            Err("no response: the host is down or unreachable, or a firewall drops the connection"
                 .to_owned())
         }
     }
@@ -62,13 +62,13 @@ fn broken(error: &io::Error) -> String {
     match error.kind() {
         ErrorKind::ConnectionRefused => "connection refused".to_owned(),
         ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe => {
-            "it hangs up: it is stopping, or that is no port for peers".to_owned()
+            "it closed the connection: it is shutting down, or this is not a peer port".to_owned()
         }
-        // The library's own word for what `getaddrinfo` says.
+        // The standard library's message for a `getaddrinfo` failure.
         _ if error.to_string().contains("failed to lookup address") => {
             let text = error.to_string();
             let detail = text.rsplit(": ").next().unwrap_or_default();
-            format!("its host name can't be resolved ({detail})")
+            format!("its host name cannot be resolved ({detail})")
         }
         _ => error.to_string(),
     }
