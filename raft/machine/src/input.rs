@@ -1,4 +1,4 @@
-//! What advances a battle. The machine numbers and keeps inputs; only engines know what they mean.
+//! Battle inputs. The state machine numbers and stores them; only engines interpret them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,53 +8,53 @@ use serde::{Deserialize, Serialize};
 use crate::clock::{LogTime, WallTime};
 use crate::ids::{NanoId, PlayerId, Seat, SessionId};
 
-/// One input of a battle. Numbers are dense per battle and start at 1 (0 is the set-up).
+/// One input of a battle. Numbers are consecutive per battle and start at 1 (0 is the set-up).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NumberedInput {
-    /// Place in the battle's order.
+    /// Sequence number within the battle.
     pub number: u32,
     /// Log time of the proposal that appended it.
     pub at: LogTime,
     /// Wall time of that proposal, for display.
     pub wall: WallTime,
-    /// What happened.
+    /// The input itself.
     pub input: Input,
 }
 
-/// What can happen to a battle. Append-only: variants and their fields never change.
+/// An event that advances a battle. Append-only: variants and their fields never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Input {
     /// A player is ready to start.
     Ready(Seat),
-    /// A player's choice, as the engine's JSON (opaque to the machine).
+    /// A player's selection, as the engine's JSON (opaque to the state machine).
     Select(Seat, Arc<str>),
-    /// A client plays an animation.
+    /// A client started an animation.
     StartAnimation {
-        /// Who says so.
+        /// The seat that reported it.
         by: Seat,
-        /// Pet or skill id it belongs to.
+        /// Id of the pet or skill that the animation belongs to.
         source: Arc<str>,
-        /// Expected length, milliseconds.
+        /// Expected duration in milliseconds.
         expected_ms: u32,
-        /// Whose animation it is.
+        /// The seat that owns the animation.
         owner: Seat,
     },
     /// A client finished an animation.
     EndAnimation {
-        /// Who says so.
+        /// The seat that reported it.
         by: Seat,
-        /// Which.
+        /// Id of the animation.
         id: NanoId,
     },
-    /// A player is gone for good.
+    /// A player left permanently.
     Leave(Seat, LeaveReason),
     /// Time passed: the battle's `wake_at` was reached.
     Tick,
-    /// The clocks stop while a player waits for their node to rebuild the battle. Needs behaviour level 7.
+    /// Pauses the clocks while a player waits for their node to rebuild the battle. Requires feature level 7.
     Pause {
-        /// The player who waits.
+        /// The waiting player's seat.
         seat: Seat,
-        /// Longest duration in milliseconds; 0 ends this player's pause.
+        /// Maximum duration in milliseconds; 0 ends this player's pause.
         ms: u32,
     },
 }
@@ -78,14 +78,14 @@ impl fmt::Display for Input {
     }
 }
 
-/// Why a player left a battle for good.
+/// Reason for which a player left a battle permanently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum LeaveReason {
-    /// The connection closed and no grace is given.
+    /// The connection closed and there is no grace period.
     Disconnected,
-    /// The grace period passed without a return.
+    /// The player did not reconnect within the grace period.
     GraceExpired,
-    /// The player queued again from a session that had taken the lost one's place.
+    /// The player queued again from a session that had replaced the disconnected one.
     QueuedAgain,
 }
 
@@ -99,17 +99,17 @@ impl fmt::Display for LeaveReason {
     }
 }
 
-/// How a battle ended.
+/// Result of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// `None` is a draw.
+    /// The winning seat; `None` for a draw.
     pub winner: Option<Seat>,
-    /// Why it is over.
+    /// Reason for the end.
     pub reason: EndReason,
 }
 
 impl Outcome {
-    /// Whether the battle with these inputs ended because its loser was gone for good.
+    /// Returns whether the battle with these inputs ended because the loser left permanently.
     pub fn is_disconnect(self, inputs: &[NumberedInput]) -> bool {
         let loser_left = |last: &NumberedInput| matches!(last.input, Input::Leave(seat, _) if self.winner == Some(seat.opponent()));
         self.reason == EndReason::Surrender && inputs.last().is_some_and(loser_left)
@@ -125,20 +125,20 @@ impl fmt::Display for Outcome {
     }
 }
 
-/// Why a battle is over (contract 5.6 `BATTLE_END`).
+/// Reason for which a battle ended (contract 5.6 `BATTLE_END`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EndReason {
     /// A side has no living pet.
     AllPetFainted,
-    /// A player gave up or is gone.
+    /// A player surrendered or left.
     Surrender,
     /// A player's total clock ran out.
     TotalTimeTimeout,
-    /// The studio's own rules ended it. Needs behaviour level 4.
+    /// The scripted rules ended the battle. Requires feature level 4.
     Rules,
 }
 
-/// SHA-256 of something all nodes must agree on: a pack, a machine, a battle's events.
+/// SHA-256 digest of data that all nodes must agree on: a pack, the state machine or a battle's events.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Digest(pub [u8; 32]);
 
@@ -154,14 +154,14 @@ impl fmt::Debug for Digest {
     }
 }
 
-/// What the log knows of a code or a password: a hash under a key that only the shells have. Six digits are soon tried,
-/// so without the key it would be the code itself.
+/// Keyed hash of a verification code or a password, as stored in the Raft log. The key is kept outside the state
+/// machine. An unkeyed hash of six digits would be trivial to brute-force.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct CodeHash(pub [u8; 32]);
 
 impl CodeHash {
-    /// Whether both are the same; takes as long for any two.
+    /// Compares two hashes in constant time.
     pub(crate) fn is(&self, other: &Self) -> bool {
         self.0.iter().zip(other.0).fold(0, |differing, (a, b)| differing | (a ^ b)) == 0
     }
@@ -173,18 +173,18 @@ impl fmt::Debug for CodeHash {
     }
 }
 
-/// Which rules and which data a battle is played with, fixed when the room is made.
+/// Identifies the rules and data that a battle uses. Fixed when the room is created.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PackRef {
-    /// Engine and its rules' version, e.g. `builtin/1`.
+    /// Engine name and rules version, e.g. `builtin/1`.
     pub engine: Arc<str>,
     /// Digest of the pack's data.
     pub digest: Digest,
 }
 
 impl PackRef {
-    /// Whether these are rules that a studio brings: such a pack is kept in the cluster's records, so that a
-    /// node without it gets it there.
+    /// Returns whether this is a pack of scripted rules. Such a pack is stored in the cluster's records, so a node that
+    /// lacks it can load it from there.
     pub fn is_stored(&self) -> bool {
         !self.engine.starts_with("builtin/")
     }
@@ -201,38 +201,38 @@ impl fmt::Display for PackRef {
 pub struct BattleSetup {
     /// Rules and data.
     pub pack: PackRef,
-    /// Seeds every random stream of the battle.
+    /// Seed for all RNG streams of the battle.
     pub seed: [u8; 16],
-    /// A, then B.
+    /// Seat A, then seat B.
     pub players: [SetupSeat; 2],
     /// Clock limits, in force for the whole battle.
     pub clocks: Clocks,
-    /// Creation, log time.
+    /// Log time of creation.
     pub at: LogTime,
-    /// Creation, for display.
+    /// Wall time of creation, for display.
     pub wall: WallTime,
 }
 
 /// One side of a [`BattleSetup`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetupSeat {
-    /// Whose.
+    /// The player in this seat.
     pub player: PlayerId,
     /// The session that queued.
     pub session: SessionId,
-    /// The account's display name at pairing.
+    /// The account's display name at the time of pairing.
     pub name: Arc<str>,
     /// The normalized team as JSON text; ticket and room share this copy.
     pub team: Arc<str>,
 }
 
-/// Clock limits of a battle; come with the older ticket's join, from the settings of its node.
+/// Clock limits of a battle. They come from the settings of the node that proposed the older ticket's join.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Clocks {
-    /// Seconds to choose.
+    /// Time limit for one selection, in seconds.
     pub turn_s: u32,
-    /// Seconds for all choices of a battle.
+    /// Time limit for all selections of a battle, in seconds.
     pub total_s: u32,
-    /// Milliseconds after which an animation counts as over.
+    /// Time after which an animation is treated as finished, in milliseconds.
     pub animation_max_ms: u32,
 }

@@ -1,63 +1,64 @@
-//! Behaviour levels: how builds of different age stand in one cluster.
+//! Feature levels, which let different builds run in one cluster.
 //!
-//! Nodes apply the same log, so whatever an older build can't read, or would apply with another outcome, may
-//! not be in it while such a node may follow. It belongs to a *level*: the highest one that a build knows it
-//! states in [`NodeUp`](crate::NodeUp), and the one in force is part of the replicated state. It is
-//! raised by [`RaiseLevel`](crate::RaiseLevel), which is refused until every live node knows it, and never goes
-//! down; a node that does not know it is not let in from then on, and neither is a snapshot of it.
+//! All nodes apply the same Raft log. It must therefore contain nothing that an older build cannot decode, or would
+//! apply with a different outcome, while such a build may be in the cluster. Each such feature belongs to a *feature
+//! level*. A node announces the highest level it supports in [`NodeUp`](crate::NodeUp), and the active level is part of
+//! the replicated state. [`RaiseLevel`](crate::RaiseLevel) raises it, and is rejected until every live node supports
+//! the new level. The level never decreases. From then on, a node that does not support it is not admitted and cannot
+//! load a snapshot taken at that level.
 //!
-//! | Level | Since | What needs it |
+//! | Level | Since | Feature |
 //! |---|---|---|
-//! | 1 | 0.1.0 | every command up to `CloseStaleReports`, and the outcomes they had then |
-//! | 2 | 0.1.0 | [`DrainNode`](crate::DrainNode): a node that is about to go gives its homes away |
+//! | 1 | 0.1.0 | all commands up to `CloseStaleReports`, with their original outcomes |
+//! | 2 | 0.1.0 | [`DrainNode`](crate::DrainNode): a node that is about to stop hands off the battles it coordinates |
 //! | 2 | 0.1.0 | [`StateDigest`](crate::StateDigest): replicas of a battle are compared while it runs |
-//! | 2 | 0.1.0 | [`ForgetNode`](crate::ForgetNode): a node that left for ever makes room for another |
-//! | 3 | 0.1.0 | a session's older sockets are known, and one of them is its next ([`SOCKETS_LEVEL`]) |
-//! | 4 | 0.1.0 | [`StorePack`](crate::StorePack): the cluster keeps the rules that a studio brings |
-//! | 4 | 0.1.0 | such a pack may be active once it is whole in the records, whatever nodes have loaded |
-//! | 4 | 0.1.0 | [`FailBattle`](crate::FailBattle): the report of an aborted battle says why |
-//! | 4 | 0.1.0 | an [`EndBattle`](crate::EndBattle) for [`EndReason::Rules`](crate::EndReason::Rules) |
-//! | 4 | 0.1.0 | more battles may wait for their reports ([`BACKLOG_LEVEL`]) |
-//! | 5 | 0.1.0 | tickets stand in lines, one for each rule set, and battles are rated ([`LINES_LEVEL`]) |
-//! | 5 | 0.1.0 | [`OpenParty`](crate::OpenParty) and the commands of parties |
-//! | 5 | 0.1.0 | [`BlockPlayer`](crate::BlockPlayer): two who are never paired |
-//! | 6 | 0.1.0 | [`PutBan`](crate::PutBan): who may not play |
-//! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): a player's data goes |
-//! | 7 | 0.1.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and cost no clock time |
-//! | 7 | 0.1.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports keep their [`ReportDetails`](crate::ReportDetails) |
-//! | 7 | 0.1.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedParty`](crate::StartCheckedParty); a new pack holds all tickets ([`CHECKS_LEVEL`]) |
+//! | 2 | 0.1.0 | [`ForgetNode`](crate::ForgetNode): a permanently removed node frees its slot |
+//! | 3 | 0.1.0 | a session's older sockets are tracked, and one of them replaces the current one when it closes ([`SOCKETS_LEVEL`]) |
+//! | 4 | 0.1.0 | [`StorePack`](crate::StorePack): the cluster stores scripted rules |
+//! | 4 | 0.1.0 | such a pack can be activated once it is completely stored, whichever packs the nodes have loaded |
+//! | 4 | 0.1.0 | [`FailBattle`](crate::FailBattle): the report of an aborted battle includes the cause |
+//! | 4 | 0.1.0 | [`EndBattle`](crate::EndBattle) with [`EndReason::Rules`](crate::EndReason::Rules) |
+//! | 4 | 0.1.0 | a larger backlog of pending reports ([`BACKLOG_LEVEL`]) |
+//! | 5 | 0.1.0 | one queue per rule set, and rated battles ([`LINES_LEVEL`]) |
+//! | 5 | 0.1.0 | [`OpenParty`](crate::OpenParty) and the other private room commands |
+//! | 5 | 0.1.0 | [`BlockPlayer`](crate::BlockPlayer): prevents two players from being paired |
+//! | 6 | 0.1.0 | [`PutBan`](crate::PutBan): bans |
+//! | 6 | 0.1.0 | [`ErasePlayer`](crate::ErasePlayer): erases a player's data |
+//! | 7 | 0.1.0 | [`SaveCheckpoint`](crate::SaveCheckpoint), [`PauseClocks`](crate::PauseClocks): scripted battles are rebuilt quickly and without using up clock time |
+//! | 7 | 0.1.0 | [`EndBattleBecause`](crate::EndBattleBecause), and reports store their [`ReportDetails`](crate::ReportDetails) |
+//! | 7 | 0.1.0 | [`JoinChecked`](crate::JoinChecked), [`RecheckTicket`](crate::RecheckTicket), [`StartCheckedParty`](crate::StartCheckedParty); activating a pack puts all tickets on hold ([`CHECKS_LEVEL`]) |
 //!
-//! A new command states its level beside its struct (the compiler asks for it), and so does an older one for
-//! a value that it did not have before; whoever would propose it below that level is refused, and does without.
-//! A change of outcome is written as "if `level` ≥ n" and gets a row here. Nobody proposes a command before its
-//! own node has applied the level, so it stands behind the level in every log.
+//! A new command declares its level next to its struct (the compiler enforces this), as does an existing command that
+//! gains a new value. Below that level the proposal is rejected, and the proposer must do without the feature. Guard a
+//! changed outcome with "if `level` ≥ n" and add a row here. A node proposes a command only after it has applied the
+//! required level, so the command always follows the level change in the Raft log.
 
-/// The behaviour level of an empty cluster.
+/// Feature level of a new cluster.
 pub const FIRST_LEVEL: u32 = 1;
 
-/// The highest behaviour level of this build: what a node states in [`NodeUp`](crate::NodeUp).
+/// Highest feature level that this build supports. A node announces it in [`NodeUp`](crate::NodeUp).
 pub const LATEST_LEVEL: u32 = 7;
 
-/// From this level on a session lives as long as any of its sockets.
+/// From this level on, a session lasts as long as any of its sockets is open.
 pub(crate) const SOCKETS_LEVEL: u32 = 3;
 
-/// From this level on 50,000 battles may wait for their reports.
+/// From this level on, up to 50,000 reports can be pending.
 pub(crate) const BACKLOG_LEVEL: u32 = 4;
 
-/// From this level on the cluster keeps the rules that a studio brings.
+/// From this level on, the cluster stores scripted rules.
 pub(crate) const PACKS_LEVEL: u32 = 4;
 
-/// From this level on there is a line for each rule set, and what belongs to it: ratings, blocks and parties.
+/// From this level on, each rule set has its own queue, and ratings, blocks and private rooms are available.
 pub(crate) const LINES_LEVEL: u32 = 5;
 
-/// From this level on players and networks can be banned.
+/// From this level on, players and networks can be banned.
 pub(crate) const BANS_LEVEL: u32 = 6;
 
-/// From this level on a player can be forgotten.
+/// From this level on, players can be erased.
 pub(crate) const ERASING_LEVEL: u32 = 6;
 
-/// From this level on scripted battles have checkpoints and clock pauses, and reports keep the true end reason.
+/// From this level on, scripted battles have checkpoints and clock pauses, and reports store the actual end reason.
 pub const SCRIPTED_LEVEL: u32 = 7;
 
-/// From this level on a team fights only with the pack that it was checked for.
+/// From this level on, a team is only used with the pack that it was validated against.
 pub(crate) const CHECKS_LEVEL: u32 = 7;

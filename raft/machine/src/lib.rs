@@ -1,61 +1,62 @@
-//! Everything the cluster agrees on, as one total deterministic function.
+//! The replicated state machine: all state that the cluster agrees on, as one total, deterministic function.
 //!
-//! The log is a list of [`Entry`]s. Every node feeds the same entries to its own [`Machine`] and so
-//! gets the same machine, the same answers and the same [`Effect`]s; it delivers those that concern
-//! the sockets it happens to hold. There is no other way for nodes to agree on a game fact.
+//! The Raft log is a sequence of [`Entry`]s. Every node applies the same entries to its own [`Machine`] and so gets the
+//! same state, replies and [`Effect`]s. Each node delivers the effects that concern its own sockets. Nodes have no
+//! other way to agree on game state.
 //!
-//! # The contract
+//! # Guarantees
 //!
-//! * **Pure.** Answers and effects depend on the machine, the records and the entry alone. Time,
-//!   randomness and ids come inside the [`Proposal`], stamped by the leader. Nothing here does IO,
-//!   and nothing iterates in an order that differs between nodes: `clippy.toml` forbids the means.
-//! * **Total.** Whatever decodes can be applied. A refusal is a value ([`Rejection`]) and changes
-//!   nothing; bad values are refused or clamped. A broken disk is somebody else's error type.
-//! * **Bounded.** Everything that grows has a bound in [`limits`], with what happens when it is
-//!   reached. What a bound decides is the same on every node.
-//! * **Exactly once.** A request that comes again gets its first answer and has no effects.
-//! * **Append-only.** Entries and snapshots of any released version decode for ever. What a build
-//!   does differently takes effect by a behaviour level that all nodes support.
+//! * **Pure.** Replies and effects depend only on the state, the records and the entry. The leader stamps time,
+//!   randomness and ids into the [`Proposal`]. This crate does no I/O and never iterates in an order that differs
+//!   between nodes; `clippy.toml` bans the APIs that would.
+//! * **Total.** Every entry that decodes can be applied. A rejection is a value ([`Rejection`]) and changes nothing;
+//!   invalid values are rejected or clamped. Disk errors are handled outside this crate.
+//! * **Bounded.** Everything that grows has a limit in [`limits`], which also documents what happens at the limit. A
+//!   limit has the same outcome on every node.
+//! * **Exactly once.** A retried request gets its original reply and has no effects.
+//! * **Append-only.** Entries and snapshots of every released version remain decodable. Changed behaviour is gated by a
+//!   feature level that all nodes support.
 //!
 //! # Glossary
 //!
-//! | Word | Meaning |
+//! | Term | Meaning |
 //! |---|---|
-//! | session | a login context of a player: (player, session id). It exists while it is connected |
-//! | socket | a connection of a session; the newest that is open is its current one |
-//! | ticket | a session's place in the queue; *suspended* while the loss of its node keeps it aside; *held* until it is checked for a new pack |
+//! | session | a player's login context: (player, session id). It exists while it is connected |
+//! | socket | a connection of a session; the newest open one is the session's current socket |
+//! | ticket | a session's entry in the queue; *suspended* after its node is lost; *held* until it is validated against a new pack |
 //! | room | two seats, a battle's set-up and its inputs; *live* until an end is recorded |
-//! | seat | one side of a room: A is the older ticket. *Lost* during the grace, *gone* after it |
-//! | bound | said of a seat whose session took the place of a lost one |
-//! | home | the node that proposes a battle's ticks and its end first |
-//! | family | all tokens that follow from one login; revoked together |
-//! | process | one start of a node, told apart by its incarnation |
-//! | window | the answers that are remembered for one process's requests |
-//! | code | proof that somebody reads an address's mail; known here by a keyed hash |
-//! | source | a client's address, as far as verification codes are counted by it |
-//! | outside | in a database that the shells ask, instead of in the records |
-//! | stored pack | rules that a studio brings, kept in the records; *whole* once all its parts are there |
-//! | line | the queue of one rule set |
-//! | ban | a player may not play, or nobody from a network |
-//! | party | what players call a private room; its *host* decides |
-//! | report | what is kept of a battle; *open* while it runs, its messages *pending* until rendered |
-//! | due | what happens by itself at a log time; [`Machine::next_deadline`] says when |
+//! | seat | one side of a room; A is the older ticket. *Lost* during the grace period, *gone* after it |
+//! | bound | describes a seat whose session replaced a lost one |
+//! | coordinator | the node that is first to propose a battle's ticks and its end |
+//! | family | all tokens derived from one login; they are revoked together |
+//! | process | one run of a node, identified by its incarnation |
+//! | window | the replies cached to deduplicate one process's requests |
+//! | code | verification code that proves ownership of an email address; stored as a keyed hash |
+//! | source | a client's IP address, as used to rate-limit verification codes |
+//! | outside | stored in an external database that the server queries, instead of in the records |
+//! | stored pack | scripted rules stored in the records; *complete* once all parts are stored |
+//! | queue | the tickets of one rule set |
+//! | ban | bars a player, or all clients in a network, from playing |
+//! | private room | a lobby that players join by code; its *host* controls it |
+//! | report | the stored record of a battle; *open* while the battle runs, its messages *pending* until rendered |
+//! | due | an action scheduled for a log time; [`Machine::next_deadline`] returns the earliest such time |
 //!
-//! # The order of the modules
+//! # Module layering
 //!
-//! From bottom to top; each names only those before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `lines`, `codec`,
-//! `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `parties`, `effect`, `applied`, `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
+//! Each module uses only those listed before it: `limits`, `ids`, `networks`, `clock`, `input`, `levels`, `lines`,
+//! `codec`, `records`, `checkpoints`, `bans`, `blocks`, `ratings`, `packs`, `reports`, `parties`, `effect`, `applied`,
+//! `state`, `snapshot`, `view`, `commands`, `entry`, `apply`.
 //!
-//! # How to add a command
+//! # Adding a command
 //!
-//! 1. Its struct with its `Display` and its `Rule`, in the file of its family in `commands/`. The rule says what
-//!    the command does, and its numbers: the next `POSITION`, a `KIND` that no other has, and the `LEVEL` that
-//!    its proposers have to wait for (a new one, if older builds may stand in the same cluster: `levels.rs`).
-//! 2. A line at the **end** of the table in `commands.rs`, with its reply (a new kind of reply goes to the end of
-//!    [`Reply`], and to the list of `applied.rs`).
-//! 3. A script in `testscripts/`, a step in `tests/properties/`, its bytes in `tests/golden/`.
+//! 1. Add its struct with `Display` and `Rule` implementations to the relevant file in `commands/`. The `Rule` defines
+//!    the command's behaviour and its constants: the next `POSITION`, a unique `KIND`, and the `LEVEL` that proposers
+//!    must wait for (a new one if older builds may run in the same cluster; see `levels.rs`).
+//! 2. Add a row with its reply type at the **end** of the table in `commands.rs`. Add a new kind of reply at the end of
+//!    [`Reply`] and to the list in `applied.rs`.
+//! 3. Add a script to `testscripts/`, a step to `tests/properties/`, and its encoding to `tests/golden/`.
 //!
-//! Everything else is made of the table, and the compiler refuses a command that lacks a part.
+//! Everything else is generated from the table, and an incomplete command does not compile.
 
 mod applied;
 mod apply;

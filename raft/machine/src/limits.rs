@@ -1,174 +1,178 @@
-//! Every bound of the machine, and what happens when it is reached.
+//! All limits of the state machine, and what happens when each is reached.
 //!
-//! A bound here decides outcomes, so it is part of the replicated behaviour: changing one needs a
-//! higher behaviour level (see `levels.rs`).
+//! These limits decide outcomes, so they are part of the replicated behaviour: changing one requires a new feature
+//! level (see `levels.rs`).
 
 use std::sync::Arc;
 
-/// Proposals in one log entry; the batcher closes the entry.
+/// Maximum number of proposals in one Raft log entry. At the limit, the batcher starts a new entry.
 pub const ENTRY_PROPOSALS_MAX: usize = 1024;
-/// Encoded bytes of one log entry; the batcher closes the entry.
+/// Maximum encoded size of a Raft log entry. At the limit, the batcher starts a new entry.
 pub const ENTRY_BYTES_MAX: usize = 256 * 1024;
-/// Encoded bytes of one proposal; refused before it is proposed.
+/// Maximum encoded size of a proposal. A larger one is rejected before it is proposed.
 pub const PROPOSAL_BYTES_MAX: usize = 64 * 1024;
-/// Encoded bytes of a snapshot; a larger one is not decoded.
+/// Maximum encoded size of a snapshot. A larger one is not decoded.
 pub const SNAPSHOT_BYTES_MAX: usize = 8 << 30;
-/// Normalized team as JSON text, bytes; the join is refused.
+/// Maximum size of a normalized team as JSON text. A join with a larger team is rejected.
 pub const TEAM_BYTES_MAX: usize = 16 * 1024;
-/// The text that says why a waiting team is refused, bytes. Its proposer cuts a longer one.
+/// Maximum size of the message that explains why a queued team was rejected. The proposer truncates a longer one.
 pub const REFUSAL_BYTES_MAX: usize = 2_000;
-/// One selection as JSON text, bytes; the input is refused.
+/// Maximum size of a selection as JSON text. A larger one is rejected.
 pub const SELECTION_BYTES_MAX: usize = 1024;
-/// Source of an animation (a pet or skill id), bytes; the input is refused.
+/// Maximum length in bytes of an animation's source (a pet or skill id). An input with a longer one is rejected.
 pub const ANIMATION_TEXT_MAX: usize = 64;
-/// Session ids, bytes; a longer one is no session id.
+/// Maximum length of a session id in bytes. A longer one is invalid.
 pub const SESSION_ID_LEN_MAX: usize = 64;
-/// Socket ids, bytes.
+/// Maximum length of a socket id in bytes.
 pub const SOCKET_ID_LEN_MAX: usize = 64;
-/// Client-chosen request ids, bytes (contract 3.3).
+/// Maximum length of a client-chosen request id in bytes (contract 3.3).
 pub const KEY_LEN_MAX: usize = 64;
-/// Client addresses, bytes; longer ones are cut by the gateway.
+/// Maximum length of a client's IP address in bytes. The gateway truncates longer ones.
 pub const ADDRESS_LEN_MAX: usize = 64;
-/// E-mail addresses, bytes (contract 1.7).
+/// Maximum length of an email address in bytes (contract 1.7).
 pub const EMAIL_LEN_MAX: usize = 254;
-/// Ids of rule sets, bytes; a longer one is none.
+/// Maximum length of a rule set id in bytes. A longer one is invalid.
 pub const RULE_SET_ID_LEN_MAX: usize = 64;
-/// Player names, characters (contract 6.2); the name is refused.
+/// Maximum length of a player name in characters (contract 6.2). A longer one is rejected.
 pub const NAME_CHARS_MAX: usize = 50;
 
-/// Accounts in the records; creating another is refused (`PLAYERS_FULL`).
+/// Maximum number of accounts in the records. Creating another is rejected (`PLAYERS_FULL`).
 pub const PLAYERS_MAX: u64 = 10_000_000;
-/// Bytes of one record; ours are far smaller.
+/// Maximum size of one record.
 pub const RECORD_BYTES_MAX: usize = 16 * 1024;
-/// Connected sessions in the cluster; opening another is refused (`SESSIONS_FULL`).
+/// Maximum number of connected sessions in the cluster. Opening another is rejected (`SESSIONS_FULL`).
 pub const SESSIONS_MAX: usize = 200_000;
-/// Connected sessions of one player; opening another is refused (`SESSIONS_FULL`).
+/// Maximum number of connected sessions per player. Opening another is rejected (`SESSIONS_FULL`).
 pub const SESSIONS_PER_PLAYER_MAX: usize = 64;
-/// Sockets of one session beside its newest; the oldest is forgotten.
+/// Maximum number of sockets tracked per session besides the newest. The oldest is evicted.
 pub const OLDER_SOCKETS_MAX: usize = 15;
-/// Tickets in the queue; joining is refused (`QUEUE_FULL`).
+/// Maximum number of queued tickets. Further joins are rejected (`QUEUE_FULL`).
 pub const TICKETS_MAX: usize = 100_000;
-/// Rooms, ended ones included; pairing waits until one is removed.
+/// Maximum number of rooms, including ended ones. Pairing waits until one is removed.
 pub const ROOMS_MAX: usize = 50_000;
-/// Inputs of one battle; one more aborts it.
+/// Maximum number of inputs per battle. One more aborts the battle.
 pub const INPUTS_MAX: u32 = 5_000;
-/// Clock pauses and their ends for one seat of a battle; another pause is refused.
+/// Maximum number of clock pauses and resumes per seat of a battle. Further pauses are rejected.
 pub const PAUSES_MAX: usize = 64;
-/// Bytes of one checkpoint, which has a log entry of its own; a larger one is refused.
+/// Maximum size of a checkpoint, which gets its own Raft log entry. A larger one is rejected.
 pub const CHECKPOINT_BYTES_MAX: usize = REPORT_BYTES_MAX;
-/// Bytes of all checkpoints; one that does not fit is dropped, and its room keeps the older one.
+/// Maximum total size of all checkpoints. One that does not fit is dropped, and its room keeps the previous one.
 pub const CHECKPOINTS_BYTES_MAX: u64 = 512 * 1024 * 1024;
-/// Bytes of the end reason that rules give; a longer one is truncated in the report.
+/// Maximum size of an end reason given by the rules. A longer one is truncated in the report.
 pub const END_REASON_BYTES_MAX: usize = 200;
-/// Log time after which a room is aborted whatever happens in it.
+/// Maximum age of a room in log time. An older room is aborted unconditionally.
 pub const ROOM_AGE_MAX_MS: u64 = 4 * 3_600_000;
-/// How long an ended room stays readable after a regular end.
+/// Time for which a room stays readable after its battle ended normally.
 pub const ENDED_ROOM_LINGER_MS: u64 = 5_000;
-/// How long it stays readable after an end by leaving or aborting.
+/// Time for which a room stays readable after a player left or the battle was aborted.
 pub const LEFT_ROOM_LINGER_MS: u64 = 2_000;
-/// Grace after the loss of a *node*, even where the setting gives players none: it is not their doing.
+/// Minimum grace period after the loss of a *node*. It applies even if the configured grace period is zero, because the
+/// players are not at fault.
 pub const NODE_LOSS_GRACE_MIN_MS: u64 = 60_000;
-/// Longest grace a proposal may ask for.
+/// Longest grace period that a proposal may request.
 pub const GRACE_MAX_MS: u64 = 3_600_000;
-/// Client-chosen request ids remembered for one player (or one address); the oldest is forgotten.
+/// Maximum number of client-chosen request ids cached per player (or per IP address). The oldest is evicted.
 pub const CLIENT_KEYS_PER_SCOPE_MAX: usize = 64;
-/// Scopes with remembered client-chosen ids; the scope whose newest id is oldest is forgotten.
+/// Maximum number of scopes with cached client-chosen request ids. The least recently used scope is evicted.
 pub const CLIENT_KEY_SCOPES_MAX: usize = 200_000;
-/// How long a client-chosen request id is remembered, log time.
+/// Time for which a client-chosen request id is cached, in log time.
 pub const CLIENT_KEY_MS: u64 = 600_000;
-/// Token families whose newest refresh token is known; the one refreshed least recently is forgotten,
-/// and whoever presents a token of it begins a new one.
+/// Maximum number of token families whose newest refresh token is tracked. The least recently refreshed family is
+/// evicted; presenting one of its tokens then starts a new family.
 pub const TOKEN_FAMILIES_MAX: usize = 200_000;
-/// Revocations in force; another is refused (`REVOCATIONS_FULL`), and none is ever forgotten early.
+/// Maximum number of active revocations. Another is rejected (`REVOCATIONS_FULL`); none is ever evicted early.
 pub const REVOCATIONS_MAX: usize = 1_000_000;
-/// How long the refresh token that was exchanged last gets the same pair again, log time.
+/// Log time during which reusing the last exchanged refresh token returns the same token pair.
 pub const REFRESH_REPEAT_MS: u64 = 600_000;
-/// Nodes the machine remembers, members and learners, gone ones included.
+/// Maximum number of nodes that the state machine tracks: members and learners, including departed ones.
 pub const NODES_MAX: usize = 64;
-/// Packs one node may announce.
+/// Maximum number of packs that a node may announce.
 pub const PACKS_PER_NODE_MAX: usize = 16;
-/// Engine names in pack references, bytes; the node is refused.
+/// Maximum length in bytes of the engine name in a pack reference. A node that announces a longer one is rejected.
 pub const PACK_ENGINE_LEN_MAX: usize = 64;
-/// Packs in the records, unfinished ones included; one more takes the place of one that nothing needs, or is
-/// refused (`PACKS_FULL`).
+/// Maximum number of stored packs, including incomplete ones. Another one evicts an unused pack or is rejected
+/// (`PACKS_FULL`).
 pub const PACKS_STORED_MAX: usize = 16;
-/// Bytes of one of them as it arrives; the part that is too much is refused.
+/// Maximum size of a stored pack as uploaded. The part that exceeds it is rejected.
 pub const PACK_BYTES_MAX: usize = 8 * 1024 * 1024;
-/// Bytes of one part; it is refused.
+/// Maximum size of one part of a pack. A larger one is rejected.
 pub const PACK_PART_BYTES_MAX: usize = 48 * 1024;
-/// Parts of one pack, as many as the largest one has if they are full; its first part is refused.
+/// Maximum number of parts per pack: enough for the largest pack in full-size parts. The first part of a pack with more
+/// is rejected.
 pub const PACK_PARTS_MAX: u16 = PACK_BYTES_MAX.div_ceil(PACK_PART_BYTES_MAX) as u16;
-/// How long an unfinished pack waits for its next part before it may be begun anew with other bytes, log time.
+/// Log time without a new part after which the upload of an incomplete pack may be restarted with different bytes.
 pub const PACK_RESTART_MS: u64 = 600_000;
-/// Answers remembered for one node's requests; a node with more in flight is refused (`WINDOW_FULL`).
+/// Maximum number of replies cached for one node's requests. Further in-flight requests are rejected (`WINDOW_FULL`).
 pub const ANSWERS_PER_NODE_MAX: usize = 16_384;
 
-/// How long a verification code is good, log time (contract 9).
+/// Lifetime of a verification code in log time (contract 9).
 pub const CODE_LIFE_MS: u64 = 600_000;
-/// How long the next code of an address and purpose has to wait (contract 9); it is refused.
+/// Minimum interval between codes for the same email address and purpose (contract 9). An earlier request is rejected.
 pub const CODE_RESEND_MS: u64 = 60_000;
-/// Wrong tries after which a code is void.
+/// Number of failed attempts that invalidate a code.
 pub const CODE_TRIES_MAX: u8 = 5;
-/// How long codes of an address and of a source are counted together, log time.
+/// Length in log time of the window in which codes are counted per email address and per source.
 pub const CODE_WINDOW_MS: u64 = 3_600_000;
-/// Codes, void ones included; another one is refused (`CODES_FULL`).
+/// Maximum number of codes, including invalidated ones. Another is rejected (`CODES_FULL`).
 pub const CODES_MAX: usize = 100_000;
-/// Addresses and sources that are counted; a code of another one is refused (`CODES_FULL`).
+/// Maximum number of email addresses and sources with a rate limit window. A code that needs another is rejected
+/// (`CODES_FULL`).
 pub const CODE_WINDOWS_MAX: usize = 400_000;
 
-/// Battles of a player and rule set whose effect on his rating is kept; the oldest is forgotten.
+/// Number of battles kept in the rating history per player and rule set. The oldest is evicted.
 pub const RATED_GAMES_KEPT: u32 = 100;
-/// Ratings that one command says to be known to the database.
+/// Maximum number of ratings that one command marks as written to the database.
 pub const RATINGS_KEPT_MAX: usize = 200;
-/// Players whom one does not want to meet; another is refused (`BLOCKS_FULL`).
+/// Maximum number of players that one player can block. Another block is rejected (`BLOCKS_FULL`).
 pub const BLOCKS_MAX: usize = 100;
-/// Bans; another is refused (`BANS_FULL`).
+/// Maximum number of bans. Another is rejected (`BANS_FULL`).
 pub const BANS_MAX: u64 = 1_000_000;
-/// Bans that are over and go with a new one.
+/// Maximum number of expired bans removed when a ban is added.
 pub const BANS_SWEPT_MAX: usize = 16;
-/// Why somebody is banned, and who has said so, bytes each; the ban is refused.
+/// Maximum size of a ban's reason, and of its author. A ban with a longer one is rejected.
 pub const BAN_TEXT_BYTES_MAX: usize = 1_000;
-/// Players whose last opponent is remembered; the one who met his longest ago is forgotten.
+/// Maximum number of players whose last opponent is tracked. The oldest entry is evicted.
 pub const MET_MAX: usize = 200_000;
-/// How long it is remembered, log time.
+/// Time for which the last opponent is tracked, in log time.
 pub const MET_MS: u64 = 300_000;
-/// How long both wait before they meet again at once, while others wait, too; log time.
+/// Log time that both players must wait for an immediate rematch while other players are queued.
 pub const REMATCH_MS: u64 = 10_000;
 
-/// Parties; another is refused (`PARTIES_FULL`).
+/// Maximum number of private rooms. Another is rejected (`PARTIES_FULL`).
 pub const PARTIES_MAX: usize = 50_000;
-/// Parties in which a player has sessions, lost ones included; another is refused (`PARTIES_FULL`).
+/// Maximum number of private rooms in which a player has sessions, including disconnected ones. Another is rejected
+/// (`PARTIES_FULL`).
 pub const PARTIES_PER_PLAYER_MAX: usize = 64;
-/// Spectators of one party; another is refused.
+/// Maximum number of spectators per private room. Another is rejected.
 pub const PARTY_SPECTATORS_MAX: usize = 100;
-/// How long a party is kept in which nothing changes, log time.
+/// Time for which an idle private room is kept, in log time.
 pub const PARTY_LIFE_MS: u64 = 24 * 3_600_000;
-/// Which packs or files a party's members must have, bytes of JSON each; it is refused.
+/// Maximum size of a private room's pack lock, and of its asset lock, as JSON. A larger one is rejected.
 pub const PARTY_LOCK_BYTES_MAX: usize = 4 * 1024;
-/// How browsers talk to each other in a party, bytes; it is refused.
+/// Maximum length in bytes of a private room's peer-to-peer transport name. A longer one is rejected.
 pub const PARTY_TRANSPORT_LEN_MAX: usize = 16;
 
-/// Reports; one more takes the place of the oldest, or is not written while that one's battle runs.
+/// Maximum number of reports. A new one evicts the oldest, or is not written if that report's battle is still running.
 pub const REPORTS_MAX: u64 = 10_000_000;
-/// Ended battles whose reports wait to be written in the database that keeps the players; while there are
-/// that many, new battles get no report.
+/// Maximum number of ended battles whose reports wait to be written to the external database. At the limit, new battles
+/// get no report.
 pub const REPORTS_WAITING_MAX: u64 = 500_000;
-/// Bytes of what is rendered of one battle; the report stays without messages. Reports are the one kind of
-/// proposal that may be larger than [`PROPOSAL_BYTES_MAX`]: each has an entry of its own.
+/// Maximum size of a battle's rendered messages. Above it, the report has no messages. Unlike ordinary proposals, a
+/// report may exceed [`PROPOSAL_BYTES_MAX`], because it gets its own entry.
 pub const REPORT_BYTES_MAX: usize = ENTRY_BYTES_MAX - 4096;
-/// Ended battles that wait to be rendered, below level 4; the next one's report stays without messages.
+/// Maximum number of ended battles waiting to be rendered, below feature level 4. Further reports get no messages.
 pub const PENDING_REPORTS_MAX: u64 = 2_000;
-/// Bytes of their set-ups and inputs, below level 4; the next one's report stays without messages.
+/// Maximum total size of their set-ups and inputs, below feature level 4. Further reports get no messages.
 pub const PENDING_BYTES_MAX: u64 = 64 * 1024 * 1024;
-/// The same from level 4 on: an evening's peak waits until there is time.
+/// Replaces [`PENDING_REPORTS_MAX`] from feature level 4 on. Large enough to defer rendering past a peak in load.
 pub const PENDING_REPORTS_WIDE_MAX: u64 = 50_000;
-/// The same from level 4 on.
+/// Replaces [`PENDING_BYTES_MAX`] from feature level 4 on.
 pub const PENDING_BYTES_WIDE_MAX: u64 = 512 * 1024 * 1024;
-/// The same of a single one; its report stays without messages.
+/// Maximum size of one pending battle's set-up and inputs. Above it, the report has no messages.
 pub const PENDING_REPORT_BYTES_MAX: usize = 1024 * 1024;
-/// Bytes of why a battle could not go on; a longer text is cut.
+/// Maximum size of the error message of a failed battle. A longer one is truncated.
 pub const FAULT_BYTES_MAX: usize = 2_000;
-/// Reports that one command deletes or looks at.
+/// Maximum number of reports that one command deletes or examines.
 pub const REPORTS_SWEPT_MAX: u32 = 100;
 
 const _: () = assert!(PROPOSAL_BYTES_MAX < REPORT_BYTES_MAX && REPORT_BYTES_MAX < ENTRY_BYTES_MAX);
@@ -181,7 +185,7 @@ const _: () = assert!(CODE_RESEND_MS < CODE_LIFE_MS && CODE_LIFE_MS < CODE_WINDO
 const _: () = assert!(LEFT_ROOM_LINGER_MS <= ENDED_ROOM_LINGER_MS);
 const _: () = assert!(NODE_LOSS_GRACE_MIN_MS <= GRACE_MAX_MS);
 
-/// The text itself if it is at most `max` bytes long, else as much of it as fits.
+/// Truncates `text` to at most `max` bytes, at a character boundary.
 pub(crate) fn clipped(text: &Arc<str>, max: usize) -> Arc<str> {
     if text.len() <= max { Arc::clone(text) } else { text[..text.floor_char_boundary(max)].into() }
 }

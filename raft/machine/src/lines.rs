@@ -1,13 +1,15 @@
-//! Queues by rule set: each has a *line* of its own, and only those who stand in the same one are paired.
+//! Matchmaking queues. Each rule set has its own queue, and only players in the same queue are paired.
 //!
-//! [`Line`] says how: it comes with each ticket, from the pack of the node that took it, and the older ticket's
-//! counts. [`Waiting`] finds partners: by the order of coming, or by rating. Then a ticket accepts the more
-//! distant ratings the longer it waits, and both have to accept each other, so nobody is given an
-//! opponent to whom he has not become used. Whoever finds nobody is told when to look again.
+//! A [`Line`] configures the pairing. Each ticket carries one, taken from the pack of the node that accepted the
+//! ticket, and the older ticket's applies. [`Waiting`] finds opponents in arrival order or by rating. With rating-based
+//! pairing, the range of ratings that a ticket accepts widens as it waits, and both tickets must accept each other, so
+//! no player gets an opponent outside their own range. A search that finds no opponent returns the time at which to
+//! retry.
 //!
-//! A look stops where nobody behind can be the partner, and goes past few until then: all who may meet are paired, so
-//! those who still wait beside each other may not. Each of them has blocked at most [`BLOCKS_MAX`] others and fought one
-//! last, which can't keep more than twice as many apart.
+//! A search stops as soon as no later candidate can be the opponent, and skips few candidates before that. Compatible
+//! players are paired immediately, so neighbours that are still waiting must be incompatible. Each player has blocked
+//! at most [`BLOCKS_MAX`] others and has one last opponent, which bounds a mutually incompatible group to about twice
+//! that number.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,31 +20,32 @@ use crate::clock::LogTime;
 use crate::ids::{PartyCode, PlayerId, RuleSetId};
 use crate::limits::BLOCKS_MAX;
 
-/// Players whom one look goes past; there are no more, unless ratings keep them apart from each other, too.
+/// Maximum number of players that one search examines. It is only reached if ratings also keep them apart from each
+/// other.
 const PASSED_MAX: usize = 256;
-/// When to look again after a look that went past so many, milliseconds.
+/// Delay before retrying a search that reached [`PASSED_MAX`], in milliseconds.
 const LOOK_AGAIN_MS: u64 = 30_000;
 
 const _: () = assert!(PASSED_MAX > 2 * (BLOCKS_MAX + 1));
 
-/// How players of one rule set are paired, and what their battles count for.
+/// Pairing and rating configuration of one rule set's queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Line {
-    /// The rule set; its ratings stand under the same name.
+    /// The rule set. Ratings are stored under the same id.
     pub rule_set: RuleSetId,
-    /// Who is paired with whom.
+    /// The pairing strategy.
     pub pairing: Pairing,
-    /// How its battles are rated, if they are.
+    /// The rating system, if battles are rated.
     pub rating: Option<RatingSystem>,
-    /// In how many battles a player may sit at a time; 0: in any number.
+    /// Maximum number of concurrent battles per player; 0 means unlimited.
     pub battles_at_once: u32,
 }
 
 impl Line {
-    /// The line of a ticket that names none: that of clients who know no rule sets.
+    /// The default for tickets that specify no queue, which come from legacy clients.
     pub fn casual() -> Self {
         Self {
-            rule_set: "casual_standard_ruleset".parse().expect("short and printable"),
+            rule_set: "casual_standard_ruleset".parse().expect("the id is short and printable"),
             pairing: Pairing::FirstCome,
             rating: Some(RatingSystem::Elo),
             battles_at_once: 0,
@@ -50,61 +53,61 @@ impl Line {
     }
 }
 
-/// Which rule set a client asked for. Append-only.
+/// The rule set that a client requested. Append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RuleSetChoice {
-    /// The pack's default, for a client that knows no rule sets.
+    /// The pack's default, for a legacy client that does not support rule sets.
     Legacy,
     /// The pack's default.
     Default,
-    /// This one.
+    /// A specific rule set.
     Named(RuleSetId),
 }
 
-/// What a battle counts for.
+/// The rule set, rating system and origin of a battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
-    /// By which rule set it was made.
+    /// The rule set under which the battle was created.
     pub rule_set: RuleSetId,
-    /// How it is rated, if it is.
+    /// The rating system, if the battle is rated.
     pub rating: Option<RatingSystem>,
-    /// The party that fights it; `None`: its players were matched.
+    /// The private room that started the battle; `None` if the players were paired by matchmaking.
     pub party: Option<PartyCode>,
 }
 
-/// Who is paired with whom.
+/// Strategy for pairing players.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Pairing {
-    /// The two who have waited longest.
+    /// Pairs the two players who have waited longest.
     FirstCome,
-    /// Those of similar rating.
+    /// Pairs players with similar ratings.
     ByRating(Window),
 }
 
-/// How a rating is reckoned.
+/// Algorithm that calculates ratings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RatingSystem {
-    /// One number.
+    /// Elo: a single number.
     Elo,
-    /// A number, how sure it is, and how steady: Glicko-2.
+    /// Glicko-2: a rating with a deviation and a volatility.
     Glicko2,
 }
 
-/// Which differences of rating a ticket accepts, by how long it has waited.
+/// The rating difference that a ticket accepts, as a function of its waiting time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Window {
-    /// At first.
+    /// Initial width.
     pub initial: u32,
-    /// So much more each second.
+    /// Growth per second.
     pub per_second: u32,
-    /// Until it is so wide.
+    /// Maximum width.
     pub max: u32,
-    /// After so many seconds anybody will do.
+    /// Seconds after which any opponent is accepted.
     pub patience_s: u32,
 }
 
 impl Window {
-    /// How long a ticket has to wait before it accepts this difference, milliseconds.
+    /// Returns how long a ticket must wait before it accepts this difference, in milliseconds.
     pub fn accepts_after_ms(&self, difference: u32) -> u64 {
         let patience_ms = u64::from(self.patience_s) * 1_000;
         match difference.saturating_sub(self.initial) {
@@ -116,7 +119,7 @@ impl Window {
         }
     }
 
-    /// Which difference a ticket accepts after so long; `None`: any.
+    /// Returns the difference that a ticket accepts after `waited_ms`; `None` means any.
     pub fn width_after_ms(&self, waited_ms: u64) -> Option<u32> {
         if waited_ms >= u64::from(self.patience_s) * 1_000 {
             return None;
@@ -127,54 +130,54 @@ impl Window {
     }
 }
 
-/// Somebody who can be paired.
+/// A queued player who can be paired.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Waiter {
-    /// Who.
+    /// The player's id.
     pub player: PlayerId,
-    /// His rating in this line's rule set.
+    /// The player's rating in this queue's rule set.
     pub rating: u32,
-    /// Since when he waits.
+    /// Log time at which the player started waiting.
     pub since: LogTime,
 }
 
-/// Whether two may be paired at all, their ratings aside.
+/// Whether two players may be paired, ignoring their ratings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum May {
-    /// Yes.
+    /// They may be paired now.
     Now,
-    /// Not before.
+    /// They may be paired from this time on.
     From(LogTime),
-    /// No.
+    /// They may not be paired.
     Never,
 }
 
-/// What a look for a partner has come to.
+/// Result of a search for an opponent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Found {
-    /// This place in the line.
+    /// The opponent's position in the queue.
     Partner(u64),
-    /// Nobody yet, but then there may be somebody.
+    /// No opponent yet; retry at this time.
     Later(LogTime),
-    /// Nobody, unless somebody else comes, who will look for himself.
+    /// No opponent. No retry is needed, because a player who joins later runs their own search.
     Nobody,
 }
 
-/// All who can be paired in one line, by their places: who came first has the smallest.
+/// The players in one queue who can be paired, by position. Positions increase in arrival order.
 ///
-/// A player may wait in several places. Others look at the first of them only: who can't have that one can't have the
-/// rest.
+/// A player may hold several positions. Searches consider only the first: a player who cannot be paired with that one
+/// cannot be paired with the others either.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Waiting {
     by_place: BTreeMap<u64, Waiter>,
     of_player: BTreeSet<(PlayerId, u64)>,
-    /// The first place of each player, in the order of coming and in that of their ratings.
+    /// Each player's first position, indexed by arrival order and by rating.
     firsts: BTreeMap<u64, Waiter>,
     by_rating: BTreeMap<(u32, u64), Waiter>,
 }
 
 impl Waiting {
-    /// Somebody can be paired from now on.
+    /// Adds a candidate at this position.
     pub fn add(&mut self, place: u64, waiter: Waiter) {
         self.remove(place);
         self.hide_first_of(waiter.player);
@@ -183,7 +186,7 @@ impl Waiting {
         self.show_first_of(waiter.player);
     }
 
-    /// Somebody can't be paired any more. Says whether he could.
+    /// Removes the candidate at this position. Returns whether there was one.
     pub fn remove(&mut self, place: u64) -> bool {
         let Some(Waiter { player, .. }) = self.by_place.get(&place).copied() else { return false };
         self.hide_first_of(player);
@@ -212,27 +215,28 @@ impl Waiting {
         Some((*place, *self.by_place.get(place)?))
     }
 
-    /// Whether whoever has this place can be paired.
+    /// Returns whether there is a candidate at this position.
     pub fn contains(&self, place: u64) -> bool {
         self.by_place.contains_key(&place)
     }
 
-    /// How many places there are.
+    /// Returns the number of occupied positions.
     pub fn len(&self) -> usize {
         self.by_place.len()
     }
 
-    /// Whether there is nobody.
+    /// Returns whether there are no candidates.
     pub fn is_empty(&self) -> bool {
         self.by_place.is_empty()
     }
 
-    /// All players, in the order of their coming.
+    /// Returns all players in arrival order.
     pub fn players(&self) -> impl ExactSizeIterator<Item = PlayerId> {
         self.firsts.values().map(|waiter| waiter.player)
     }
 
-    /// Looks for a partner of whoever has this place. `may` is asked of him and others.
+    /// Searches for an opponent for the candidate at this position. The callback is called with that candidate and each
+    /// possible opponent.
     pub fn partner_of(
         &self,
         place: u64,
@@ -247,7 +251,7 @@ impl Waiting {
         }
     }
 
-    /// How far the nearest rating is of anybody with whom whoever has this place may be paired at all.
+    /// Returns the rating difference between the candidate at this position and the nearest eligible opponent.
     pub fn nearest_to(
         &self,
         place: u64,
@@ -281,8 +285,8 @@ impl Waiting {
         later.found()
     }
 
-    /// Among those who accept each other now, the best one: the nearer in rating the better, and a little also the
-    /// longer he has waited.
+    /// Finds the best opponent among those where both sides accept each other now. The score depends mostly on rating
+    /// proximity and slightly on waiting time.
     fn nearest_for(
         &self,
         own: &Waiter,
@@ -298,7 +302,8 @@ impl Waiting {
                 break;
             }
             let accepted = window.accepts_after_ms(difference);
-            // Whoever is behind this one is as far away or further: he isn't accepted sooner, and not liked better.
+            // Later candidates are at least as far away in rating, so they are not accepted sooner and have no higher
+            // maximum score.
             let soonest = own.since.plus_ms(accepted);
             let is_decided = match best {
                 Some((merit, _)) => soonest > now || merit >= merit_at_most(difference, window),
@@ -321,7 +326,7 @@ impl Waiting {
         best.map_or_else(|| later.found(), |(_, Reverse(other))| Found::Partner(other))
     }
 
-    /// Others with the difference of their ratings and their places, the nearest first.
+    /// Returns the other players with their rating difference and position, nearest first.
     fn outward(&self, own: &Waiter) -> impl Iterator<Item = (u32, u64, &Waiter)> {
         let (rating, player) = (own.rating, own.player);
         let far = move |((other, place), waiter): (&(u32, u64), _)| {
@@ -338,7 +343,7 @@ impl Waiting {
     }
 }
 
-/// The first of some moments.
+/// Tracks the earliest of several retry times.
 #[derive(Default)]
 struct Later(Option<LogTime>);
 
@@ -347,7 +352,7 @@ impl Later {
         self.0 = Some(self.0.map_or(at, |known| known.min(at)));
     }
 
-    /// Whether one of them is not after this one.
+    /// Returns whether a retry is due at or before `at`.
     fn is_by(&self, at: LogTime) -> bool {
         self.0.is_some_and(|known| known <= at)
     }
@@ -357,7 +362,7 @@ impl Later {
     }
 }
 
-/// What nearness counts for a partner, and what his waiting may add.
+/// Weights of rating proximity and of waiting time in an opponent's score.
 const NEARNESS: u64 = 800;
 const WAITING: u64 = 200;
 

@@ -1,4 +1,4 @@
-//! Networks: an address, or all that begin with the same bits.
+//! IP networks in CIDR notation.
 
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::fmt;
@@ -6,43 +6,43 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// Bits that an IPv4 address has before its own, where it is written as an IPv6 one.
+/// Length of the prefix of an IPv4-mapped IPv6 address.
 pub(crate) const MAPPED_BITS: u8 = 96;
 
-/// An address, or all that begin with the same bits. IPv4 addresses stand among the others as IPv6 has them.
+/// An IP address or CIDR range. IPv4 addresses are stored as IPv4-mapped IPv6 addresses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Network {
-    /// Its first address.
+    /// First address of the network.
     base: u128,
-    /// How many bits count, at most 128.
+    /// Prefix length, at most 128.
     bits: u8,
 }
 
-/// Why a text is no network.
+/// Error returned when parsing an invalid [`Network`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "not an address, or one and how many of its bits count, such as 192.0.2.0/24 or 2001:db8::/48"
+    "not an IP address or a CIDR range such as 192.0.2.0/24 or 2001:db8::/48"
 )]
 pub struct BadNetwork;
 
 impl Network {
-    /// Of so many bits of all 128, whatever follows them.
+    /// Creates a network from the first `bits` of a 128-bit address, ignoring the rest.
     pub(crate) fn new(address: u128, bits: u8) -> Self {
         let bits = bits.min(128);
         Self { base: address & mask(bits), bits }
     }
 
-    /// The one address.
+    /// Creates a network that contains only this address.
     pub fn of(address: IpAddr) -> Self {
         Self::new(bits_of(address), 128)
     }
 
-    /// Whether this address is in it.
+    /// Returns whether the network contains this address.
     pub fn contains(&self, address: IpAddr) -> bool {
         self.has(bits_of(address))
     }
 
-    /// Networks of IPv6 have no IPv4 addresses, however wide they are.
+    /// Like `contains`, for a 128-bit address. An IPv6 network never contains IPv4 addresses, however short its prefix.
     pub(crate) fn has(&self, address: u128) -> bool {
         let is_of_kind = self.bits >= MAPPED_BITS || !is_mapped(address);
         is_of_kind && (self.base ^ address) & mask(self.bits) == 0
@@ -56,7 +56,7 @@ impl Network {
         self.bits
     }
 
-    /// Whether its addresses are IPv4 ones, and how many of their bits count; for IPv6 the same.
+    /// Returns whether this is an IPv4 network, and its prefix length within its address family.
     pub fn width(&self) -> (bool, u8) {
         let is_old = self.bits >= MAPPED_BITS && self.first().is_ipv4();
         (is_old, if is_old { self.bits - MAPPED_BITS } else { self.bits })
@@ -67,7 +67,7 @@ impl Network {
     }
 }
 
-/// An address as IPv6 has it.
+/// Converts an address to 128 bits, mapping IPv4 to IPv6.
 pub(crate) fn bits_of(address: IpAddr) -> u128 {
     match address {
         IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
@@ -75,7 +75,7 @@ pub(crate) fn bits_of(address: IpAddr) -> u128 {
     }
 }
 
-/// Whether it is an IPv4 address.
+/// Returns whether this is an IPv4-mapped address.
 pub(crate) fn is_mapped(address: u128) -> bool {
     address >> 32 == 0xffff
 }

@@ -1,11 +1,11 @@
-//! Packs among the records: the rules that a studio brings ([`PackRef::is_stored`]).
+//! Storage of scripted rule packs in the records ([`PackRef::is_stored`]).
 //!
-//! A pack comes in parts, by one [`StorePack`](crate::StorePack) each, and counts once the last of them is there.
-//! So it is on a majority of the nodes before any battle names it, and a node that lacks it finds it here. What
-//! the bytes mean is for the shells to know.
+//! A pack is uploaded in parts, one [`StorePack`](crate::StorePack) each, and becomes usable once the last part is
+//! stored. It is therefore on a majority of nodes before any battle refers to it, and a node that lacks it can load it
+//! from here. The bytes are opaque to the state machine.
 //!
-//! A pack has a row with a number, which its pieces have in their keys. The numbers grow, so the oldest pack has the
-//! smallest. Which one goes when another needs its place stands in `state/packs.rs`.
+//! Each pack has a row with a number, which is part of the keys of its chunks. Numbers increase, so the oldest pack has
+//! the smallest. Eviction is implemented in `state/packs.rs`.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -16,24 +16,24 @@ use crate::input::PackRef;
 use crate::limits::{PACK_PART_BYTES_MAX, RECORD_BYTES_MAX};
 use crate::records::{Kind, Order, Records};
 
-/// Names the format of a pack's row.
+/// Format version of a pack's row.
 const ROW_FORMAT: u8 = 1;
 
-/// Pieces that a part may have: the next part's keys begin behind them.
+/// Maximum number of chunks per part. The next part's keys start after them.
 const PIECES_PER_PART: usize = PACK_PART_BYTES_MAX.div_ceil(RECORD_BYTES_MAX);
 
-/// What is known of a pack, whole or not. Fields never change once released.
+/// Metadata of a pack, complete or not. Fields never change once released.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PackRow {
     number: u64,
     pub(crate) pack: PackRef,
-    /// How many parts it has.
+    /// Total number of parts.
     pub(crate) parts: u16,
-    /// How many of them are here.
+    /// Number of parts stored so far.
     pub(crate) stored: u16,
-    /// How many bytes these have.
+    /// Total size of the stored parts.
     pub(crate) bytes: u32,
-    /// When the last one came.
+    /// Log time at which the latest part was stored.
     pub(crate) at: LogTime,
 }
 
@@ -43,28 +43,28 @@ impl PackRow {
     }
 }
 
-/// The packs among the records.
+/// Read-only view of the stored packs.
 #[derive(Clone, Copy)]
 pub struct PacksView<'a>(&'a dyn Records);
 
-/// A pack among the records.
+/// Summary of a stored pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredPack {
-    /// Which.
+    /// The pack's reference.
     pub pack: PackRef,
-    /// How many bytes of it are here.
+    /// Number of bytes stored so far.
     pub bytes: u32,
-    /// Whether that is all of it.
+    /// Whether all parts are stored.
     pub whole: bool,
 }
 
 impl<'a> PacksView<'a> {
-    /// Of these records.
+    /// Creates a view of these records.
     pub fn of(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
-    /// The bytes of a whole pack, as they came.
+    /// Returns the bytes of a complete pack, as uploaded.
     pub fn bytes(self, pack: &PackRef) -> Option<Vec<u8>> {
         let row = self.row(pack).filter(PackRow::is_whole)?;
         let (from, to) = Kind::PACK_PIECE.span(&[&row.number.to_be_bytes()]);
@@ -73,12 +73,12 @@ impl<'a> PacksView<'a> {
         Some(bytes)
     }
 
-    /// Whether all of a pack is here.
+    /// Returns whether all parts of a pack are stored.
     pub fn is_whole(self, pack: &PackRef) -> bool {
         self.row(pack).is_some_and(|row| row.is_whole())
     }
 
-    /// All packs, the oldest first.
+    /// Returns all packs, oldest first.
     pub fn list(self) -> Vec<StoredPack> {
         let stored = |row: PackRow| {
             let whole = row.is_whole();
@@ -91,7 +91,7 @@ impl<'a> PacksView<'a> {
         self.0.get(&row_key(pack)).map(|value| self.decoded(&value))
     }
 
-    /// All rows, the oldest first.
+    /// Returns all rows, oldest first.
     pub(crate) fn rows(self) -> Vec<PackRow> {
         let (from, to) = Kind::PACK.span(&[]);
         let found = self.0.range(&from, &to, Order::Up);
@@ -100,7 +100,7 @@ impl<'a> PacksView<'a> {
         rows
     }
 
-    /// Whether this part of a pack is here with exactly these bytes.
+    /// Returns whether this part of a pack is stored with exactly these bytes.
     pub(crate) fn has_part(self, row: &PackRow, part: u16, bytes: &[u8]) -> bool {
         let pieces = bytes.chunks(RECORD_BYTES_MAX).map(Some).chain([None]);
         let mut pieces = (0..PIECES_PER_PART).zip(pieces);
@@ -116,7 +116,7 @@ impl<'a> PacksView<'a> {
 pub(crate) struct PacksWriter<'a>(pub(crate) &'a mut dyn Records);
 
 impl PacksWriter<'_> {
-    /// Begins a pack; the caller knows that it isn't there.
+    /// Creates the row for a new pack. The caller must have checked that the pack is not stored.
     pub(crate) fn begin(&mut self, pack: &PackRef, parts: u16) -> PackRow {
         let newest = PacksView::of(self.0).rows().pop();
         let number = newest.map_or(0, |row| row.number.saturating_add(1));
@@ -143,8 +143,8 @@ impl PacksWriter<'_> {
     }
 }
 
-/// All keys of a kind have one length, and a reference has a name in it. The same data under the rules of another
-/// engine is another pack.
+/// Hashes the reference, because all keys of a kind have the same length and the engine name does not. The same data
+/// with a different engine is a different pack.
 fn row_key(pack: &PackRef) -> Vec<u8> {
     let hash = Sha256::new().chain_update(pack.digest.0).chain_update(pack.engine.as_bytes());
     Kind::PACK.key(&[&hash.finalize()])

@@ -1,7 +1,8 @@
-//! Parties, which players know as private rooms: up to two players and their spectators, who meet by a code, get
-//! ready and fight, as often as they like. One of them is the host.
+//! Private rooms: up to two players and their spectators join by code, get ready and play any number of battles. One
+//! member is the host.
 //!
-//! A party is kept like a battle: it survives every node. What happens in one stands in [`crate::state::parties`].
+//! Like a battle, a private room is replicated and survives the loss of any node. Its state transitions are in
+//! [`crate::state::parties`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,141 +13,142 @@ use crate::clock::{LogTime, WallTime};
 use crate::ids::{NanoId, PartyCode, PlayerId, RoomId, RuleSetId, SessionKey};
 use crate::input::{CodeHash, Outcome};
 
-/// How many may play.
+/// Maximum number of players in a private room.
 pub const PARTY_PLAYERS: usize = 2;
 
-/// A party as all of its members may see it, teams aside.
+/// State of a private room. All members may see it, except for the teams.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Party {
-    /// Its id for ever.
+    /// Permanent id.
     pub id: NanoId,
-    /// By which others find it.
+    /// Code with which others join.
     pub code: PartyCode,
-    /// How it plays.
+    /// The room's settings.
     pub config: PartyConfig,
-    /// Who decides.
+    /// The member who controls the room.
     pub host: PlayerId,
-    /// At most [`PARTY_PLAYERS`], who came first before the other.
+    /// At most [`PARTY_PLAYERS`] players, in join order.
     pub players: Vec<Member>,
-    /// Who only watch.
+    /// Members who only watch.
     pub spectators: Vec<Member>,
-    /// What it does.
+    /// Current stage.
     pub stage: PartyStage,
-    /// How its last battle ended.
+    /// Result of the last battle.
     pub last_result: Option<PartyResult>,
-    /// When it was made, for display.
+    /// Wall time of creation, for display.
     pub created: WallTime,
-    /// When something changed last, for display.
+    /// Wall time of the last change, for display.
     pub changed: WallTime,
-    /// The same in log time.
+    /// Log time of the last change.
     pub(crate) changed_at: LogTime,
 }
 
-/// Somebody in a party.
+/// A member of a private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Member {
-    /// Who.
+    /// The member's session.
     pub session: SessionKey,
     /// The display name.
     pub name: Arc<str>,
-    /// Since when, for display.
+    /// Wall time of joining, for display.
     pub joined: WallTime,
-    /// Whether he is ready; of the host it is never asked.
+    /// Whether the member is ready. Not required of the host.
     pub is_ready: bool,
-    /// What he fights with, as JSON text.
+    /// The member's team, as JSON text.
     pub team: Option<Arc<str>>,
-    /// Set while he is not connected: from where he was.
+    /// The member's last IP address; set only while they are disconnected.
     pub(crate) away: Option<Arc<str>>,
 }
 
 impl Member {
-    /// Whether he is connected.
+    /// Returns whether the member is connected.
     pub fn is_here(&self) -> bool {
         self.away.is_none()
     }
 }
 
-/// How a party plays.
+/// Settings of a private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartyConfig {
-    /// Which teams are allowed, and which clocks run.
+    /// The rule set, which determines team limits and clocks.
     pub rule_set: RuleSetId,
-    /// Whether it is meant for those who know of it.
+    /// Whether the room is meant only for those who know its code.
     pub is_private: bool,
-    /// Needed to come in.
+    /// Password required to join.
     pub password: Option<Password>,
-    /// The browsers play the battle themselves, and the server only carries their words.
+    /// Whether battles are peer-to-peer: the browsers run them, and the server only relays messages.
     pub is_among_peers: bool,
-    /// How these browsers reach each other, in their own word.
+    /// Name of the peer-to-peer transport, as given by the clients.
     pub transport: Arc<str>,
-    /// Which packs everybody must have, as JSON text.
+    /// Packs that all members must have, as JSON text.
     pub pack_lock: Option<Arc<str>>,
-    /// Which files everybody must have, as JSON text.
+    /// Assets that all members must have, as JSON text.
     pub asset_lock: Option<Arc<str>>,
 }
 
-/// A password as the log knows it.
+/// A hashed password, as stored in the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Password {
-    /// Drawn for this one, so that equal passwords don't look equal.
+    /// Random salt, so that equal passwords have different hashes.
     pub salt: [u8; 16],
-    /// Hashed with it, under a key that only the shells have.
+    /// Salted hash, under a key that is kept outside the state machine.
     pub hash: CodeHash,
 }
 
-/// What a party does.
+/// Stage of a private room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartyStage {
-    /// It gathers.
+    /// Waiting for a battle to start.
     Waiting,
-    /// It fights here.
+    /// A battle is running in this room.
     Fights(RoomId),
-    /// Its browsers fight among themselves.
+    /// A peer-to-peer battle is running.
     FightsAmongPeers,
 }
 
-/// How a party's battle ended.
+/// Result of a private room's battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartyResult {
-    /// Where it was fought.
+    /// The room that held the battle.
     pub room: RoomId,
-    /// A, then B.
+    /// Seat A, then seat B.
     pub players: [PlayerId; 2],
-    /// `None`: it was aborted.
+    /// `None` if the battle was aborted.
     pub outcome: Option<Outcome>,
-    /// When, for display.
+    /// Wall time of the end, for display.
     pub at: WallTime,
 }
 
 impl PartyResult {
-    /// Who won.
+    /// Returns the winner, if any.
     pub fn winner(&self) -> Option<PlayerId> {
         Some(self.players[self.outcome?.winner?.index()])
     }
 }
 
 impl Party {
-    /// Everybody, players first.
+    /// Returns all members, players first.
     pub fn members(&self) -> impl Iterator<Item = &Member> {
         self.players.iter().chain(&self.spectators)
     }
 
-    /// This session's place.
+    /// Returns the member with this session.
     pub fn member(&self, session: &SessionKey) -> Option<&Member> {
         self.members().find(|member| member.session == *session)
     }
 
-    /// Any place of this player.
+    /// Returns a member that belongs to this player.
     pub fn member_of(&self, player: PlayerId) -> Option<&Member> {
         self.members().find(|member| member.session.player == player)
     }
 
-    /// Whether it gathers.
+    /// Returns whether the room is waiting for a battle to start.
     pub fn is_waiting(&self) -> bool {
         self.stage == PartyStage::Waiting
     }
 
-    /// Who is named as the one whose browser counts: the host, if he plays.
+    /// Returns the session whose browser is authoritative in a peer-to-peer battle: the host if they play, otherwise
+    /// the first player.
     pub fn battle_host(&self) -> Option<&SessionKey> {
         let host = self.players.iter().find(|member| member.session.player == self.host);
         host.or_else(|| self.players.first()).map(|member| &member.session)
@@ -157,77 +159,77 @@ impl Party {
     }
 }
 
-/// What has happened in a party, beside its new state.
+/// An event in a private room, sent along with its new state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PartyNews {
-    /// Somebody came to play.
+    /// A player joined.
     PlayerJoined(SessionKey),
-    /// Somebody came to watch.
+    /// A spectator joined.
     SpectatorJoined(SessionKey),
-    /// Somebody left.
+    /// A member left.
     Left(PlayerId),
-    /// Somebody was sent away.
+    /// A member was kicked.
     Kicked {
-        /// Who.
+        /// The kicked member.
         player: PlayerId,
-        /// By whom.
+        /// The member who kicked them.
         by: PlayerId,
     },
-    /// Somebody is ready, or not any more.
+    /// A player's ready state changed.
     Ready {
-        /// Who.
+        /// The player.
         player: PlayerId,
-        /// Whether he is.
+        /// The new ready state.
         is_ready: bool,
     },
-    /// A player watches from now on.
+    /// A player became a spectator.
     Watches(PlayerId),
-    /// A spectator plays from now on.
+    /// A spectator became a player.
     Plays(PlayerId),
-    /// It plays otherwise.
+    /// The settings changed.
     Configured {
-        /// How it played before.
+        /// The previous settings.
         before: Box<PartyConfig>,
-        /// Who changed it.
+        /// The member who changed them.
         by: PlayerId,
     },
-    /// It plays by another rule set, and nothing else is new.
+    /// Only the rule set changed.
     RuledBy {
-        /// Which.
+        /// The new rule set.
         rule_set: RuleSetId,
-        /// Who changed it.
+        /// The member who changed it.
         by: PlayerId,
     },
-    /// Somebody else decides.
+    /// The host changed.
     HandedOver {
-        /// Who did before.
+        /// The previous host.
         from: PlayerId,
-        /// Who does now.
+        /// The new host.
         to: PlayerId,
-        /// Whether nobody was asked: the host has left.
+        /// Whether the change was automatic because the previous host left.
         is_inherited: bool,
     },
-    /// Its battle begins.
+    /// A battle started.
     Started,
-    /// Its battle has ended.
+    /// A battle ended.
     Fought(PartyResult),
-    /// There is nobody left who can play: it is closed.
+    /// The room was closed because no member who can play is left.
     Closed,
 }
 
-/// A party has changed. Its members are told the news, and how it is.
+/// A change to a private room. Its members receive the events and the new state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartyChanged {
-    /// As it is now, or was at last.
+    /// The current state, or the last state if the room was closed.
     pub party: Arc<Party>,
-    /// What happened.
+    /// The events that occurred.
     pub news: Vec<PartyNews>,
-    /// Who is told the news although he is no member any more.
+    /// A former member who also receives the events.
     pub former: Option<SessionKey>,
 }
 
 impl PartyChanged {
-    /// Whether the party is closed.
+    /// Returns whether the private room was closed.
     pub fn is_closed(&self) -> bool {
         self.news.contains(&PartyNews::Closed)
     }
@@ -265,73 +267,73 @@ impl fmt::Display for PartyNews {
     }
 }
 
-/// Why something can't be done in a party. Append-only: it stands in remembered answers.
+/// Reason for rejecting a private room command. Append-only, because it is stored in cached replies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum PartyRefusal {
-    /// There is no party with this code.
-    #[error("no such party")]
+    /// No private room has this code.
+    #[error("no such private room")]
     Unknown,
-    /// The session is in none.
-    #[error("the session is in no party")]
+    /// The session is not in a private room.
+    #[error("the session is not in a private room")]
     NotIn,
-    /// The session is in another one.
-    #[error("the session is in another party")]
+    /// The session is in another private room.
+    #[error("the session is in another private room")]
     Elsewhere,
-    /// The player is in this one.
-    #[error("the player is in this party")]
+    /// The player is already in this private room.
+    #[error("the player is already in this private room")]
     Inside,
-    /// The session waits for an opponent.
+    /// The session is queued for matchmaking.
     #[error("the session is in the queue")]
     Queued,
-    /// The session fights.
+    /// The session is in a battle.
     #[error("the session is in a battle")]
     Fighting,
-    /// Only while the party gathers.
-    #[error("the party is in a battle")]
+    /// The command is not allowed during a battle.
+    #[error("the private room is in a battle")]
     NotWaiting,
-    /// Other packs are needed.
-    #[error("other packs are needed")]
+    /// The client's packs do not match the room's pack lock.
+    #[error("the private room requires different packs")]
     OtherPacks,
-    /// Other files are needed.
-    #[error("other files are needed")]
+    /// The client's assets do not match the room's asset lock.
+    #[error("the private room requires different assets")]
     OtherAssets,
-    /// Not the password.
-    #[error("not the password")]
+    /// The password is wrong.
+    #[error("wrong password")]
     WrongPassword,
-    /// No place is free.
-    #[error("no place is free")]
+    /// The room is full.
+    #[error("the private room is full")]
     Full,
-    /// Only the host may.
+    /// Only the host may send this command.
     #[error("only the host may do that")]
     NotHost,
-    /// Nobody of this name is in the party.
-    #[error("that player is not in the party")]
+    /// The target player is not in the private room.
+    #[error("that player is not in the private room")]
     TargetUnknown,
-    /// Not to oneself.
-    #[error("not to oneself")]
+    /// The sender cannot be the target.
+    #[error("a player cannot target themselves")]
     Oneself,
-    /// The session does not play.
-    #[error("the session does not play")]
+    /// The session is not one of the players.
+    #[error("the session is not a player")]
     NotPlaying,
-    /// The session does not watch.
-    #[error("the session does not watch")]
+    /// The session is not a spectator.
+    #[error("the session is not a spectator")]
     NotWatching,
-    /// Two have to be there.
+    /// Two players are required.
     #[error("two players are needed")]
     TooFew,
-    /// Somebody is not ready, not connected or without a team.
-    #[error("not everybody is ready")]
+    /// A player is not ready, is disconnected or has no team.
+    #[error("not all players are ready")]
     NotReady,
-    /// The teams were checked by other rules than are in force.
-    #[error("the rules have changed meanwhile")]
+    /// The teams were validated against rules that are no longer active.
+    #[error("the rules have changed since the teams were validated")]
     OtherRules,
-    /// There are too many.
-    #[error("too many parties")]
+    /// The limit on private rooms is reached.
+    #[error("too many private rooms")]
     TooMany,
 }
 
 impl PartyRefusal {
-    /// The stable code under which callers and logs know it.
+    /// Returns the stable error code used by callers and in logs.
     pub fn code(self) -> &'static str {
         match self {
             Self::Unknown => "PARTY_NOT_FOUND",

@@ -1,11 +1,11 @@
-//! Ratings: what a player's battles by one rule set say of his strength.
+//! Player ratings, one per rule set.
 //!
-//! They change in the very entry that ends a battle, so no result is lost or counts twice. They stand among the
-//! records whoever keeps the accounts; a database that has tables for them is told afterwards, by way of a list of
-//! those that it does not know yet.
+//! Ratings are updated in the same entry that ends a battle, so no result is lost or counted twice. They are stored in
+//! the records even if accounts are in an external database. A database with rating tables is updated afterwards, from
+//! a list of ratings that have not been written to it yet.
 //!
-//! A board is an index in the order of the leaderboard. How many players have each rating is counted beside it, so
-//! that a rank, or a place far down, is found without walking there.
+//! The leaderboard is an index in rank order. The number of players with each rating is stored alongside it, so a rank
+//! or a large offset is found without scanning the index.
 
 mod board;
 mod reckon;

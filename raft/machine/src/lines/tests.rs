@@ -1,4 +1,4 @@
-//! Who becomes whose partner in a line, and when it is looked again.
+//! Tests of opponent selection and retry times.
 
 use super::*;
 use crate::ids::NanoId;
@@ -9,7 +9,7 @@ fn player(number: u8) -> PlayerId {
     PlayerId(NanoId::from_entropy(&[number; 32]))
 }
 
-/// Places from 1 on, each with a rating and the second since which he waits.
+/// Builds a queue with positions from 1 on, from (rating, arrival time in seconds) pairs.
 fn line(waiters: &[(u32, u64)]) -> Waiting {
     let mut waiting = Waiting::default();
     for (place, (rating, since_s)) in (1..).zip(waiters) {
@@ -31,7 +31,7 @@ fn the_nearest_rating_is_the_partner_of_a_newcomer() {
 
 #[test]
 fn who_is_too_far_away_is_accepted_once_both_have_waited_for_it() {
-    // 250 apart: 150 more than at first, which takes ten seconds, counted from the younger one's coming.
+    // The difference of 250 exceeds the initial width by 150, which takes ten seconds from the later arrival.
     let waiting = line(&[(1000, 0), (1250, 60)]);
     assert_eq!(look(&waiting, 2, 60), Found::Later(LogTime(70_000)));
     assert_eq!(look(&waiting, 1, 69), Found::Later(LogTime(70_000)));
@@ -94,7 +94,7 @@ fn a_look_goes_past_each_player_once_and_past_nobody_out_of_reach() {
         (found, asked)
     };
     assert_eq!(look(Pairing::FirstCome), (Found::Partner(103), 2));
-    // The nearest one is 403 away, which both accept after three minutes: so they accept everybody behind.
+    // The nearest is 403 away. Both sides accept that only after three minutes, when they accept any opponent.
     assert_eq!(look(Pairing::ByRating(WINDOW)), (Found::Later(LogTime(180_000)), 2));
 }
 

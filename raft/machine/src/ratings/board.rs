@@ -1,7 +1,7 @@
-//! The order of the leaderboard as records: rating, then games played, both falling.
+//! The leaderboard index in the records: ordered by rating, then by games played, both descending.
 //!
-//! Players of each rating are counted, and of each block of ratings. So a rank is the sum of a few dozen numbers,
-//! and so is the way to a place far down.
+//! Players are counted per rating and per block of ratings. Computing a rank or seeking to a large offset therefore
+//! takes a sum of a few dozen counters.
 
 use sha2::{Digest as _, Sha256};
 
@@ -9,12 +9,12 @@ use super::rows::Rating;
 use crate::ids::{PlayerId, RuleSetId};
 use crate::records::{Kind, Order, Records, number, read_number};
 
-/// Ratings that are counted together.
+/// Number of ratings per block.
 const BLOCK: u32 = 64;
 const BLOCKS: u8 = 0;
 const SINGLE: u8 = 1;
 
-/// All keys of a kind have one length, and ids of rule sets have not.
+/// Hashes a rule set id, because all keys of a kind have the same length and ids do not.
 pub(super) fn set_key(rule_set: &RuleSetId) -> [u8; 8] {
     let mut key = [0; 8];
     key.copy_from_slice(&Sha256::digest(rule_set.as_str())[..8]);
@@ -39,7 +39,7 @@ fn count_key(set: [u8; 8], size: u8, which: u32) -> Vec<u8> {
     Kind::RATING_COUNT.key(&[&set, &[size], &falling(which).to_be_bytes()])
 }
 
-/// A player's rating has changed, or is new.
+/// Updates the index for a new or changed rating.
 pub(super) fn moved(
     records: &mut dyn Records,
     player: PlayerId,
@@ -63,7 +63,7 @@ pub(super) fn moved(
     }
 }
 
-/// A player has no rating any more.
+/// Removes a player's rating from the index.
 pub(super) fn left(records: &mut dyn Records, player: PlayerId, set: [u8; 8], before: &Rating) {
     records.set(place_key(set, before, player), None);
     for (size, width) in [(BLOCKS, BLOCK), (SINGLE, 1)] {
@@ -77,7 +77,7 @@ fn count(records: &mut dyn Records, key: Vec<u8>, by: i64) {
     records.set(key, (is > 0).then(|| number(is)));
 }
 
-/// Numbers of players by what is counted together, from the highest rating down to behind `above`.
+/// Returns the player count of each rating or block, in descending order from `from` down to `above` (exclusive).
 fn counts(
     records: &dyn Records,
     set: [u8; 8],
@@ -89,7 +89,7 @@ fn counts(
         count_key(set, size, from),
         count_key(set, size, above.map_or(0, |it| it.saturating_add(1))),
     );
-    // Nothing is above the highest.
+    // The range is empty if nothing is above `above`.
     let is_some = first <= last;
     let found = is_some.then(|| records.range(&first, &last, Order::Up));
     found.into_iter().flatten().map(|(key, value)| {
@@ -98,12 +98,12 @@ fn counts(
     })
 }
 
-/// How many players have a rating by this rule set.
+/// Returns the number of players rated in this rule set.
 pub(super) fn total(records: &dyn Records, set: [u8; 8]) -> u64 {
     counts(records, set, BLOCKS, u16::MAX.into(), None).map(|(_, players)| players).sum()
 }
 
-/// How many have a higher one.
+/// Returns the number of players with a higher rating.
 pub(super) fn above(records: &dyn Records, set: [u8; 8], rating: u32) -> u64 {
     let block = rating / BLOCK;
     let blocks = counts(records, set, BLOCKS, u16::MAX.into(), Some(block));
@@ -111,7 +111,7 @@ pub(super) fn above(records: &dyn Records, set: [u8; 8], rating: u32) -> u64 {
     blocks.chain(rest).map(|(_, players)| players).sum()
 }
 
-/// Players in the order of the board, from behind so many on.
+/// Returns the players in leaderboard order, skipping the first `offset`.
 pub(super) fn players(
     records: &dyn Records,
     set: [u8; 8],
@@ -127,7 +127,7 @@ pub(super) fn players(
     })
 }
 
-/// The rating of whoever is at this place, and how many have a higher one.
+/// Returns the rating of the player at this offset, and the number of players with a higher rating.
 fn place(records: &dyn Records, set: [u8; 8], offset: u64) -> (u32, u64) {
     let (mut passed, mut highest) = (0, u32::from(u16::MAX));
     for (size, width) in [(BLOCKS, BLOCK), (SINGLE, 1)] {
@@ -136,7 +136,7 @@ fn place(records: &dyn Records, set: [u8; 8], offset: u64) -> (u32, u64) {
             passed += if is_here { 0 } else { *players };
             is_here
         });
-        // Nobody is there: what is behind the last one is empty.
+        // The offset is past the last player, so the resulting range is empty.
         let Some((which, _)) = found else { return (0, passed) };
         highest = which * width + width - 1;
     }

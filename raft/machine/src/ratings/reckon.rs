@@ -1,38 +1,38 @@
-//! How a battle changes two ratings.
+//! Calculates the two new ratings after a battle.
 //!
-//! All nodes must come to the same, whatever machine they run on. So nothing here is asked of the platform: `libm` is
-//! arithmetic alone, and its version is fixed. A newer one must give the digests in the tests below.
+//! All nodes must get identical results on any hardware, so this module uses no platform maths functions. `libm` uses
+//! only basic arithmetic, and its version is pinned. A newer version must reproduce the digest in the tests below.
 
 use super::rows::{Rating, Score, Spread};
 use crate::clock::WallTime;
 use crate::lines::RatingSystem;
 
-/// What everybody begins with.
+/// Initial rating.
 pub const RATING_START: u32 = 1_200;
-/// Nobody falls below.
+/// Minimum rating.
 pub const RATING_MIN: u32 = 100;
-/// Nobody rises above.
+/// Maximum rating.
 pub const RATING_MAX: u32 = 3_000;
 
-/// Ratings between which one is expected to win ten times as often, by Elo.
+/// Elo rating difference at which the stronger player is expected to win ten times as often.
 const ELO_SCALE: f64 = 400.0;
 
-/// Glicko-2, as Mark Glickman describes it (2013), with each battle as a rating period of its own.
+/// Scale factor of Glicko-2, as described by Mark Glickman (2013). Each battle is its own rating period.
 const GLICKO_SCALE: f64 = 173.7178;
-/// How much a rating's steadiness may change.
+/// System constant that limits changes in volatility.
 const TAU: f64 = 0.5;
-/// A newcomer's rating may be this far off.
+/// Rating deviation of a new player.
 const DEVIATION_MAX: u32 = 350;
-/// However much somebody plays, his rating goes on moving.
+/// Minimum deviation, so that a rating keeps moving however much the player plays.
 const DEVIATION_MIN: u32 = 45;
 const VOLATILITY: f64 = 0.06;
-/// In so long a time without a battle a rating becomes less sure by its unsteadiness.
+/// Idle period over which the deviation grows by the volatility.
 const PERIOD_MS: f64 = 7.0 * 86_400_000.0;
-/// Steps in which the new steadiness is found; a handful is enough.
+/// Maximum number of iterations to find the new volatility. A few are normally enough.
 const STEPS_MAX: usize = 100;
 const CLOSE_ENOUGH: f64 = 0.000_001;
 
-/// Both ratings after a battle, each reckoned from both as they were before it.
+/// Returns both ratings after a battle, each calculated from the two ratings before it.
 pub(super) fn after(
     system: RatingSystem,
     before: [&Rating; 2],
@@ -64,10 +64,10 @@ fn elo(own: &Rating, other: &Rating, score: Score) -> u32 {
     rounded(f64::from(own.value) + weight * (score.points() - expected))
 }
 
-/// Halves go up, as JavaScript rounds.
+/// Rounds halves up, like JavaScript.
 fn rounded(rating: f64) -> u32 {
     let whole = libm::floor(rating + 0.5);
-    // Exact: it is whole and between two numbers of this type.
+    // The cast is exact: the value is an integer between two `u32` bounds.
     whole.clamp(f64::from(RATING_MIN), f64::from(RATING_MAX)) as u32
 }
 
@@ -75,7 +75,7 @@ fn thousandths(exact: u32) -> u32 {
     rounded(f64::from(exact) / 1_000.0)
 }
 
-/// A rating as Glicko-2 reckons with it.
+/// A rating on the Glicko-2 scale.
 struct Scaled {
     mean: f64,
     deviation: f64,
@@ -113,7 +113,7 @@ fn glicko(own: &Rating, other: &Rating, score: Score, now: WallTime) -> Spread {
     let deviation = 1.0 / libm::sqrt(1.0 / wider + 1.0 / variance);
     let mean = own.mean + deviation * deviation * surprise;
     let exact = mean * GLICKO_SCALE + f64::from(RATING_START);
-    // What is no such number becomes the nearest one that is.
+    // The cast saturates for out-of-range values.
     let whole = |number: f64| libm::floor(number + 0.5) as u32;
     bounded(Spread {
         exact: whole(exact * 1_000.0),
@@ -122,7 +122,7 @@ fn glicko(own: &Rating, other: &Rating, score: Score, now: WallTime) -> Spread {
     })
 }
 
-/// Every spread that is reckoned with is within these bounds, whoever brought it.
+/// Clamps a spread to the valid range. Applied to every spread, whatever its source.
 pub(super) fn bounded(spread: Spread) -> Spread {
     let Spread { exact, deviation, volatility } = spread;
     Spread {
@@ -132,7 +132,7 @@ pub(super) fn bounded(spread: Spread) -> Spread {
     }
 }
 
-/// The new volatility: where a function that falls becomes 0 (step 5 of the description).
+/// Returns the new volatility: the root of a decreasing function (step 5 of the paper).
 fn steadiness(own: &Scaled, variance: f64, change: f64) -> f64 {
     let start = libm::log(own.volatility * own.volatility);
     let square = own.deviation * own.deviation;
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn glickos_own_example_comes_out() {
-        // Of the description: 1500, deviation 200, volatility 0.06; here with the first of its three games alone.
+        // The paper's example (rating 1500, deviation 200, volatility 0.06), with only the first of its three games.
         let own = Rating {
             spread: Some(Spread { exact: 1_500_000, deviation: 200_000, volatility: 60_000 }),
             ..rated(1500, 0)
