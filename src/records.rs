@@ -1,17 +1,17 @@
-//! Accounts, their addresses and the codes that prove them: one trait, and two places to keep them.
+//! Storage for accounts, email addresses and verification codes: one trait with two backends.
 //!
-//! | | decided by | read from |
+//! | Backend | Writes are decided by | Reads come from |
 //! |---|---|---|
-//! | [`Embedded`] (default) | the machine, in the log | this node's replica |
-//! | [`Postgres`] (`DATABASE_URL`) | constraints and transactions of the database | the database |
+//! | [`Embedded`] (default) | the state machine, through the Raft log | this node's replica |
+//! | [`Postgres`] (`DATABASE_URL`) | database constraints and transactions | the database |
 //!
-//! Either way sessions and tokens are decided in the log: what the machine must know of a player who is
-//! kept in a database comes with the command. Where a cluster keeps its accounts is decided once, in the
-//! log ([`open`]); a node whose settings say otherwise is refused.
+//! With either backend, sessions and tokens go through the Raft log. For a player stored in a database, the command
+//! carries the account data that the state machine needs. A cluster's backend is recorded once in the Raft log
+//! ([`open`]); a node configured with a different one refuses to start.
 //!
-//! A refusal is a value. While nobody can say, because no majority or no database is reached, the answer is
-//! [`RecordsError::NoCluster`] or [`RecordsError::NoDatabase`]: a write may have happened, and may be retried
-//! with the same key.
+//! A rejection is returned as a value. If no quorum or no database is reachable, the result is
+//! [`RecordsError::NoCluster`] or [`RecordsError::NoDatabase`]: a write may have been applied, and can be retried with
+//! the same idempotency key.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -35,26 +35,26 @@ pub use embedded::Embedded;
 pub(crate) use postgres::Database;
 pub use postgres::{DatabaseError, Postgres};
 
-/// Pause between two tries to have it decided where accounts are kept.
+/// Delay between attempts to record the account backend in the Raft log.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// Why there is no success.
+/// Error of a [`Records`] operation.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordsError {
-    /// Decided: nothing happened.
+    /// The request was rejected and had no effect.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// No majority said so in time. It may have happened.
-    #[error("the cluster has not answered in time")]
+    /// No quorum responded in time. The write may have been applied.
+    #[error("the cluster did not respond in time")]
     NoCluster,
-    /// The database can't be reached, or is too slow. It may have happened.
-    #[error("the database has not answered in time")]
+    /// The database is unreachable or too slow. The write may have been applied.
+    #[error("the database did not respond in time")]
     NoDatabase,
-    /// It can never be decided.
+    /// The request is too large to be proposed.
     #[error("the request is too large")]
     TooLarge,
-    /// The database refuses what should be possible, and the log says why. Nothing happened.
-    #[error("the database refuses")]
+    /// The database rejected a valid request; the cause is logged. Nothing was changed.
+    #[error("the database rejected the request")]
     Failed,
 }
 
@@ -74,69 +74,68 @@ impl From<ProposeError> for RecordsError {
     }
 }
 
-/// What somebody will have said.
+/// Future returned by [`Records`] methods.
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, RecordsError>>;
 
-/// A verification code that is to count from now on.
+/// A verification code to be stored.
 #[derive(Clone, Debug)]
 pub struct NewCode {
-    /// Where it is sent.
+    /// The recipient's email address.
     pub email: Email,
-    /// What it is good for.
+    /// The purpose of the code.
     pub purpose: Purpose,
-    /// Who wants to bind the address; needed for that purpose.
+    /// The player who wants to bind the email address. Required when the purpose is binding.
     pub player: Option<PlayerId>,
-    /// Whoever asks, as far as the network tells.
+    /// The network source of the request, used for rate limiting.
     pub source: Arc<str>,
-    /// The code itself.
+    /// The code in plain text.
     pub code: String,
-    /// How many there may be.
+    /// Limits on the number of codes issued.
     pub limits: CodeLimits,
 }
 
-/// A code as somebody gave it.
+/// A verification code submitted by a client.
 #[derive(Clone, Debug)]
 pub struct GivenCode {
-    /// Where it was sent.
+    /// The email address to which the code was sent.
     pub email: Email,
-    /// What it should be good for.
+    /// The purpose for which the code must be valid.
     pub purpose: Purpose,
-    /// The code itself.
+    /// The code in plain text.
     pub code: String,
 }
 
-/// Who wants an address, and the code that proves it.
+/// A request to bind an email address, with the code that verifies it.
 #[derive(Clone, Debug)]
 pub struct Binding {
-    /// Whose it becomes.
+    /// The player to bind the email address to.
     pub player: PlayerId,
-    /// Whether the player has shown a token: needed of one who is registered.
+    /// Whether the player presented a token. Required for a registered player.
     pub authenticated: bool,
-    /// The address and its code.
+    /// The email address and its code.
     pub code: GivenCode,
-    /// How long the first tokens are valid.
+    /// Lifetimes of the first token pair.
     pub lifetimes: Lifetimes,
 }
 
-/// Where accounts are kept. Refusals are those of the machine, whoever decides.
+/// Account storage. Every backend uses the state machine's rejections.
 pub trait Records: Send + Sync {
-    /// The account as it is now, wherever it was made a moment ago.
+    /// Returns the current account, even if it was just created through another node.
     fn player(&self, id: PlayerId) -> Answer<'_, Option<Player>>;
 
-    /// The account for whoever lets somebody in: a guest may have become registered through another
-    /// node an instant ago.
+    /// Returns the account for authenticating a connection. A guest may have just registered through another node.
     fn player_at_door(&self, id: PlayerId) -> Answer<'_, Option<Player>>;
 
-    /// The account that this address is bound to now.
+    /// Returns the account to which this email address is currently bound.
     fn player_by_email(&self, email: Email) -> Answer<'_, Option<Player>>;
 
-    /// What these players are called now. One without an account is left out.
+    /// Returns the current names of these players, omitting those without an account.
     fn names(&self, players: Vec<PlayerId>) -> Answer<'_, HashMap<PlayerId, Arc<str>>>;
 
-    /// A new guest, once for a key.
+    /// Creates a guest, at most once per idempotency key.
     fn create_guest(&self, guest: CreatePlayer, key: Option<ScopedKey>) -> Answer<'_, Player>;
 
-    /// A new guest and his first tokens, once for a key.
+    /// Creates a guest and their first token pair, at most once per idempotency key.
     fn create_guest_with_tokens(
         &self,
         guest: CreatePlayer,
@@ -144,78 +143,80 @@ pub trait Records: Send + Sync {
         key: Option<ScopedKey>,
     ) -> Answer<'_, Issued>;
 
-    /// Whether somebody was answered under this key outside the log, which then knows nothing of it. No, while nobody can
-    /// say: a logout waits for no database.
+    /// Returns whether a response is stored for this idempotency key outside the Raft log, where the state machine
+    /// cannot see it. Returns `false` while the database is unreachable, so that a logout does not wait for it.
     fn has_answered<'a>(&'a self, key: &'a ScopedKey) -> BoxFuture<'a, bool>;
 
-    /// A new name, once for a key.
+    /// Renames a player, at most once per idempotency key.
     fn rename(&self, rename: RenamePlayer, key: Option<ScopedKey>) -> Answer<'_, Player>;
 
-    /// The next pair of tokens, once for a key.
+    /// Issues the next token pair, at most once per idempotency key.
     fn refresh_tokens(&self, refresh: RefreshTokens, key: Option<ScopedKey>) -> Answer<'_, Issued>;
 
-    /// From here on this is the code of an address and purpose. Gives who is to be greeted by name.
+    /// Stores the code, replacing any earlier one for the same email address and purpose. Returns the player to greet
+    /// by name in the email.
     fn create_code(&self, code: NewCode) -> Answer<'_, Option<Player>>;
 
-    /// Whether this is the code; a wrong one counts.
+    /// Checks a code. A wrong code counts as a failed attempt.
     fn check_code(&self, code: GivenCode) -> Answer<'_, ()>;
 
-    /// The address becomes this player's, who is registered from then on. Uses the code up.
+    /// Binds the email address to the player, who becomes registered. Consumes the code.
     fn bind_email(&self, binding: Binding) -> Answer<'_, Issued>;
 
-    /// Tells whose an address is, and lets him in. Uses the code up.
+    /// Issues tokens to the owner of the email address. Consumes the code.
     fn recover(&self, code: GivenCode, lifetimes: Lifetimes) -> Answer<'_, Issued>;
 
-    /// Makes a registered player a guest again.
+    /// Turns a registered player back into a guest.
     fn unbind_email(&self, player: PlayerId) -> Answer<'_, ()>;
 
-    /// Removes whatever is kept here of a player, his battles' share in it as well; says of how many.
+    /// Removes all data that this backend stores about a player, including their part of battle records. Returns the
+    /// number of battles affected.
     fn erase(&self, player: PlayerId) -> Answer<'_, u64>;
 
-    /// What else there is in the account's row: a JSON value of whoever keeps it.
+    /// Returns the JSON metadata that the operator stores in the account's row.
     fn metadata(&self, player: PlayerId) -> Answer<'_, Option<Box<RawValue>>>;
 
-    /// The command that opens a session of this player.
+    /// Builds the command that opens a session for this player.
     fn session(&self, open: OpenSession, player: &Player) -> Command;
 
-    /// What was kept in mind of this player is old.
+    /// Invalidates the cached account of this player.
     fn forget(&self, player: PlayerId);
 
-    /// What was kept in mind of anybody is old.
+    /// Invalidates all cached accounts.
     fn forget_all(&self);
 }
 
-/// Why a node can't start.
+/// Error returned by [`open`]. The node cannot start.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// The settings say otherwise than the cluster.
+    /// The settings name a different backend than the cluster uses.
     #[error("{0}")]
     Elsewhere(&'static str),
-    /// The database can't be used.
+    /// The database cannot be used.
     #[error(transparent)]
     Database(#[from] DatabaseError),
-    /// The node stops before it is decided.
-    #[error("the node stops before it is decided where accounts are kept")]
+    /// The node stopped before the backend was recorded.
+    #[error("the node stopped before the cluster chose where to store accounts")]
     Stopped,
 }
 
-const NEEDS_DATABASE: &str = "this cluster keeps its players in a PostgreSQL database, and this node's settings \
-    name none: set DATABASE_URL as on the other nodes. (Players can't be moved out of it into the cluster.)";
-const HAS_RECORDS: &str = "DATABASE_URL is set, but this cluster keeps its players in its own records: unset it. \
-    To play with the players of the database, start a new cluster, on empty data folders";
-/// Also said by whoever finds out later.
-const OTHER_DATABASE: &str = "DATABASE_URL names another database than the one in which this cluster keeps its \
-    players: set it as on the other nodes";
+const NEEDS_DATABASE: &str = "this cluster stores its players in a PostgreSQL database, but this node has none configured: set DATABASE_URL as \
+ on the other nodes. (Players cannot be moved from the database into the cluster.)";
+const HAS_RECORDS: &str = "DATABASE_URL is set, but this cluster stores its players in its embedded records: unset it. To use the players \
+ in the database, start a new cluster with empty data directories";
+/// Also used when the mismatch is detected after startup.
+const OTHER_DATABASE: &str = "DATABASE_URL points to a different database than the one that stores this cluster's players: set it as on the \
+ other nodes";
 
-/// See [`open`].
+/// The result of [`open`].
 pub struct Opened {
-    /// The accounts.
+    /// The account storage.
     pub accounts: Arc<dyn Records>,
-    /// The database in which they are kept, if there is one.
+    /// The database that stores the accounts, if any.
     pub(crate) database: Option<Arc<Database>>,
 }
 
-/// Opens the records that the settings name, and has it decided in the log that they are the cluster's.
+/// Opens the configured backend and records it in the Raft log as the cluster's backend.
 pub async fn open(
     cluster: &Cluster,
     settings: &DatabaseSettings,
@@ -228,7 +229,7 @@ pub async fn open(
         let accounts = Arc::new(Embedded::new(cluster.clone(), codes));
         return Ok(Opened { accounts, database: None });
     };
-    // Before anything is made in the database.
+    // Check before anything is created in the database.
     if decided == Some(RecordsHome::Cluster) || (decided.is_none() && players > 0) {
         return Err(OpenError::Elsewhere(HAS_RECORDS));
     }
@@ -262,7 +263,7 @@ async fn decide(cluster: &Cluster, home: RecordsHome) -> Result<(), OpenError> {
         }
         match cluster.propose(SetRecords { home }, None).await {
             Ok(_) => {}
-            // Somebody was first with another answer, or there are players already.
+            // Another node recorded a different backend first, or players already exist.
             Err(ProposeError::Rejected(Rejection::RecordsElsewhere)) => {
                 let decided = cluster.read(|machine, _| machine.records_home()).value;
                 if decided.is_none() {

@@ -1,4 +1,4 @@
-//! Accounts in the cluster's own records: the machine decides, and every node has a copy.
+//! Accounts stored in the replicated state machine. Every node has a copy.
 
 use std::collections::HashMap;
 use std::future::ready;
@@ -18,18 +18,18 @@ use tokio::time::timeout;
 use super::{Answer, Binding, GivenCode, NewCode, Records, RecordsError};
 use crate::auth::CodeKey;
 
-/// How long the leader may take to say what there is. From then on this node's own word counts.
+/// Timeout for a linearizable read, after which the local replica is used if it has the account.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// See the module's text.
+/// The [`Records`] backend that stores accounts in the state machine.
 pub struct Embedded {
     cluster: Cluster,
-    /// The log knows codes by their hashes alone.
+    /// Key for hashing codes. The Raft log contains only the hashes.
     codes: Arc<CodeKey>,
 }
 
 impl Embedded {
-    /// The records of this cluster.
+    /// Creates the backend for this cluster.
     pub fn new(cluster: Cluster, codes: Arc<CodeKey>) -> Self {
         Self { cluster, codes }
     }
@@ -42,9 +42,9 @@ impl Embedded {
         Ok(self.cluster.propose(request, key).await?.reply)
     }
 
-    /// The account with all that was acknowledged anywhere before: a client that registers or renames itself
-    /// through one node may ask another one in the next moment. Without a majority it is the account as this
-    /// node knows it; nobody is told that it does not exist before the leader was asked.
+    /// Reads the account linearizably, because a client that registers or renames itself through one node may query
+    /// another immediately. Without a quorum, falls back to the local replica. An account is never reported as missing
+    /// without confirmation from the leader.
     async fn find(&self, id: PlayerId) -> Result<Option<Player>, RecordsError> {
         let asked = self.cluster.read_linearizable(|_, records| records.player(id));
         tokio::pin!(asked);
@@ -70,7 +70,7 @@ impl Records for Embedded {
     }
 
     fn player_by_email(&self, email: Email) -> Answer<'_, Option<Player>> {
-        // It may have been bound through another node a moment ago.
+        // It may have just been bound through another node.
         Box::pin(async move {
             let read =
                 |_: &_, records: &dyn serverv2_machine::Records| records.player_by_email(&email);
@@ -152,7 +152,7 @@ impl Records for Embedded {
     }
 
     fn erase(&self, _player: PlayerId) -> Answer<'_, u64> {
-        // The log has done it.
+        // The state machine has already erased the player.
         Box::pin(ready(Ok(0)))
     }
 

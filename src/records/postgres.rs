@@ -1,17 +1,17 @@
-//! Accounts in a PostgreSQL database of the operator's own: its constraints decide, in the tables of the
-//! existing server (contract 6.2).
+//! Accounts stored in the operator's PostgreSQL database, in the Node server's tables (contract 6.2). Database
+//! constraints decide conflicts.
 //!
-//! * The first node that comes makes the tables that are missing and adopts those that are there
-//!   (`migrations.rs`), and names the database; the cluster is bound to that name.
-//! * Whatever is asked is answered within [`QUERY_PATIENCE`], or it is [`RecordsError::NoDatabase`]. While the
-//!   database is away nothing waits for long: connections, statements and locks have time-outs, and no more
-//!   than [`QUERIES_WAITING_MAX`] requests wait at once.
-//! * What fails for its connection's sake is done again on a new one, which leads to the new primary after a
-//!   failover. What may have happened by then is told so, and happens once.
-//! * A node that knows its database from before starts without it, and uses it once it is there.
-//! * Only the handshake's look at a player is kept in mind for a while (`door.rs`).
+//! * The first node to connect creates missing tables, adopts existing ones (`migrations.rs`) and assigns the database
+//!   an ID. The cluster is bound to that ID.
+//! * Every query completes within [`QUERY_PATIENCE`] or fails with [`RecordsError::NoDatabase`]. Nothing waits long
+//!   while the database is down: connections, statements and locks have timeouts, and at most [`QUERIES_WAITING_MAX`]
+//!   requests wait at once.
+//! * An operation that fails because of its connection is retried on a new one, which reaches the new primary after a
+//!   failover. A retry is flagged if the earlier attempt may have committed, so that it takes effect only once.
+//! * A node that already knows its database's ID starts without the database and uses it once it is reachable.
+//! * Only the player lookup in the handshake is cached, briefly (`auth_cache.rs`).
 //!
-//! Passwords and addresses are in no log line: errors of the database are told by code and constraint.
+//! Passwords and email addresses are never logged: database errors are reported by code and constraint name.
 
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock, Weak};
@@ -51,22 +51,22 @@ use migrations::prepare;
 use pool::Pool;
 use trouble::{Reach, Trouble};
 
-/// Longest time from a question to its answer: less than a request may take in all.
+/// Timeout for a query, including retries. Shorter than the timeout for a whole request.
 const QUERY_PATIENCE: Duration = Duration::from_secs(4);
-/// Longest wait for a word about a key, while the log could go on without it.
+/// Timeout for an idempotency key lookup on behalf of a command that can proceed without the database.
 const KEY_PATIENCE: Duration = Duration::from_secs(1);
-/// How often something is done that fails for its connection's sake, and the pause before it is done again.
+/// Maximum number of attempts after connection errors, and the delay between them.
 const TRIES_MAX: u32 = 3;
 const TRY_PAUSE: Duration = Duration::from_millis(50);
-/// Requests that may be at the database or wait for it; one more is told that it can't be reached.
+/// Maximum number of requests running in or waiting for the database. Further requests fail as if it were unreachable.
 const QUERIES_WAITING_MAX: usize = 512;
-/// Longest time for a player with thousands of battles to be erased.
+/// Timeout for erasing a player, who may have thousands of battles.
 const ERASE_PATIENCE: Duration = Duration::from_secs(20);
-/// How long a cluster that has no database yet waits for one at its start.
+/// How long startup waits for the database if the cluster is not yet bound to one.
 const START_PATIENCE: Duration = Duration::from_secs(60);
-/// Pause between two tries to reach it.
+/// Delay between attempts to reach the database.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
-/// See the module's text.
+/// The [`Records`] backend that stores accounts in PostgreSQL.
 pub struct Postgres {
     cluster: Cluster,
     database: Arc<Database>,
@@ -74,24 +74,25 @@ pub struct Postgres {
     door: Door,
 }
 
-/// The connections, and whether they lead to the right place.
+/// The connection pool, with the database's verified ID and its reachability.
 pub(crate) struct Database {
     pub(crate) pool: Arc<Pool>,
-    /// Its name, once its tables are known to be right.
+    /// The database's ID, set once its tables have been verified.
     id: OnceLock<[u8; 16]>,
     places: Semaphore,
-    /// Those of them who only look at reports.
+    /// Limits the number of concurrent report reads.
     pub(crate) readers: Semaphore,
     reach: Reach,
 }
 
 impl Database {
-    /// Asks, for as long as somebody may wait. The work hears whether it may have been done before.
+    /// Runs `work` with retries and the default timeout. Its argument is `true` if an earlier attempt may have
+    /// committed.
     pub(crate) async fn ask<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
     where
         F: Future<Output = Result<T, Trouble>>,
     {
-        // On the heap: what asks is itself part of others.
+        // Boxed, because this future is nested inside other futures.
         self.ask_for(QUERY_PATIENCE, |again| Box::pin(work(again))).await
     }
 
@@ -129,14 +130,15 @@ impl Database {
         self.reach.judge(outcome)
     }
 
-    /// Whether it has not answered the last question, or was never found.
+    /// Returns whether the last query got no response, or the database has never been reached.
     pub(crate) fn is_away(&self) -> bool {
         self.id.get().is_none() || self.reach.is_away()
     }
 }
 
 impl Postgres {
-    /// Connects and makes the tables. With an `expected` database the node need not wait for it.
+    /// Connects and creates the tables. If the database ID is already known (`expected`), does not wait for an
+    /// unreachable database.
     pub(crate) async fn open(
         cluster: Cluster,
         target: Target,
@@ -164,7 +166,7 @@ impl Postgres {
                 Err(error) if !error.may_pass() => return Err(error),
                 Err(error) => {
                     if let Some(expected) = expected {
-                        warn!(%error, "the database can't be reached: starting without it");
+                        warn!(%error, "the database is unreachable; starting without it");
                         tokio::spawn(find(Arc::downgrade(&database), expected));
                         break;
                     }
@@ -179,12 +181,12 @@ impl Postgres {
         Ok(Self { cluster, database, codes, door: Door::default() })
     }
 
-    /// Which database it is, once that is known.
+    /// Returns the database's ID, once it is known.
     pub fn id(&self) -> Option<[u8; 16]> {
         self.database.id.get().copied()
     }
 
-    /// The connections, for whoever keeps something else there.
+    /// Returns the database handle, for components that store other data in it.
     pub(super) fn connections(&self) -> Arc<Database> {
         self.database.clone()
     }
@@ -196,7 +198,7 @@ impl Postgres {
         self.database.ask(work).await
     }
 
-    /// Gives the first tokens to whoever has proved to be this player.
+    /// Issues the first token pair to a client that has proved to be this player.
     async fn issue(
         &self,
         player: Player,
@@ -207,7 +209,7 @@ impl Postgres {
     }
 }
 
-/// Waits for the database that a node has started without. Ends with the node.
+/// Waits for the database after the node has started without it. Exits when the node shuts down.
 async fn find(database: Weak<Database>, expected: [u8; 16]) {
     loop {
         sleep(RETRY_PAUSE).await;
@@ -215,11 +217,11 @@ async fn find(database: Weak<Database>, expected: [u8; 16]) {
         match prepare(database.pool.connector(), Some(expected)).await {
             Ok(id) => {
                 let _ = database.id.set(id);
-                info!("the database is there");
+                info!("the database is reachable");
                 return;
             }
             Err(problem) => {
-                seldom!(error, problem; %problem, "the database can't be used yet");
+                seldom!(error, problem; %problem, "the database cannot be used yet");
             }
         }
     }
@@ -228,7 +230,7 @@ async fn find(database: Weak<Database>, expected: [u8; 16]) {
 impl Records for Postgres {
     fn player(&self, id: PlayerId) -> Answer<'_, Option<Player>> {
         if id.is_erased() {
-            // Who stands there for those who were erased is nobody.
+            // The placeholder rows for erased players are not accounts.
             return Box::pin(async { Ok(None) });
         }
         Box::pin(self.ask(move |_| players::by_id(&self.database.pool, id)))

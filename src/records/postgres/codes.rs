@@ -1,12 +1,12 @@
-//! Verification codes as rows of `email_verification_codes`, and the addresses they prove.
+//! Verification codes, stored in `email_verification_codes`, and the email addresses that they verify.
 //!
-//! The rules are those of the machine (`raft/machine/src/commands/codes.rs`), in the database's own time. The table
-//! is the existing server's; in the place of a code it holds a keyed hash in as many characters. What it
-//! has no place for, wrong tries and the counts for the limits, stands beside it. A code that the existing
-//! server has put there as it is counts until its time is over. All work on one address's code is one after
-//! the other.
+//! The rules are the same as the state machine's (`raft/machine/src/commands/codes.rs`), but use the database's clock.
+//! The table is the Node server's; its code column holds a keyed hash of the same length as a code. Failed attempts and
+//! rate limit counters have no column there and are stored in separate tables. A plain-text code written by the Node
+//! server stays valid until it expires. All operations on the code of one email address are serialised.
 //!
-//! What is done `again` had its answer lost: it may have happened, and must not happen twice.
+//! `again` means that the response to an earlier attempt was lost: the operation may have committed and must not take
+//! effect twice.
 
 use std::sync::Arc;
 
@@ -20,10 +20,10 @@ use super::value::Value;
 use crate::auth::CodeKey;
 use crate::records::{Binding, GivenCode, NewCode};
 
-/// How long ago the first time may have been of what is done again.
+/// Maximum time in seconds between a first attempt and its retry.
 const AGAIN_SECONDS: f64 = 10.0;
 
-/// Puts a code in its place, if there may be one more; gives who is to be greeted.
+/// Stores a code if the limits allow it. Returns the player to greet in the email.
 pub(super) async fn create(
     pool: &Arc<Pool>,
     key: &CodeKey,
@@ -58,8 +58,8 @@ pub(super) async fn create(
         let is_this = again && row.try_get::<_, String>(1)? == hash;
         return if is_this { Ok(Some(player)) } else { Err(Rejection::CodeTooSoon.into()) };
     }
-    // Capitals are the same to most who take mail. Addresses come before sources, for everybody: whoever
-    // holds one row waits for none before it.
+    // Most email providers ignore case. To avoid deadlocks, every transaction locks the email address row before the
+    // source row.
     let address = format!("address {}", new.email.as_str().to_ascii_lowercase());
     count(&mut work, &address, new.limits.per_address).await?;
     count(&mut work, &format!("source {}", new.source), new.limits.per_source).await?;
@@ -68,13 +68,13 @@ pub(super) async fn create(
     work.run(sql, &of).await?;
     let sql = "insert into email_verification_codes (email, code, player_id, purpose, created_at, expires_at) \
                values ($1, $2, $3, $4, now(), now() + $5 * interval '1 millisecond')";
-    // Of somebody who wants to be recovered nothing is known (contract 9).
+    // A recovery code has no known player (contract 9).
     let asking = new.player.filter(|_| new.purpose == Purpose::Bind);
     let asking = asking.map(|player| player.to_string()).unwrap_or_default();
     let [email, purpose] = of;
     let values = [email, hash.into(), asking.into(), purpose, ms(CODE_LIFE_MS).into()];
     work.run(sql, &values).await.map_err(|trouble| match is_taken(&trouble) {
-        // Somebody else than this program made one in the same instant.
+        // Another program inserted a code concurrently.
         true => Trouble::Refused(Rejection::CodeTooSoon),
         false => trouble,
     })?;
@@ -82,7 +82,7 @@ pub(super) async fn create(
     Ok(Some(player))
 }
 
-/// Whether this is the code.
+/// Checks a submitted code.
 pub(super) async fn check(
     pool: &Arc<Pool>,
     key: &CodeKey,
@@ -95,7 +95,7 @@ pub(super) async fn check(
     checked.map(|_| ()).map_err(Trouble::Refused)
 }
 
-/// Gives the address to the player, and uses the code up.
+/// Binds the email address to the player and consumes the code.
 pub(super) async fn bind(
     pool: &Arc<Pool>,
     key: &CodeKey,
@@ -132,7 +132,7 @@ pub(super) async fn bind(
     Ok(player)
 }
 
-/// Whose the address is; uses the code up.
+/// Returns the owner of the email address and consumes the code.
 pub(super) async fn recover(
     pool: &Arc<Pool>,
     key: &CodeKey,
@@ -151,13 +151,13 @@ pub(super) async fn recover(
     Ok(player)
 }
 
-/// A refusal that is counted all the same.
+/// Commits, so that the failed attempt is counted, and returns the rejection.
 async fn finish<T>(work: Work, refused: Rejection) -> Result<T, Trouble> {
     work.commit().await?;
     Err(refused.into())
 }
 
-/// Until the transaction ends nobody else touches this address's code.
+/// Locks the code of this email address and purpose until the transaction ends.
 async fn take_turn(work: &mut Work, email: &Email, purpose: Purpose) -> Result<(), Trouble> {
     let sql =
         "select pg_advisory_xact_lock(hashtextextended('serverv2 code ' || $1 || ' ' || $2, 0))";
@@ -165,9 +165,10 @@ async fn take_turn(work: &mut Work, email: &Email, purpose: Purpose) -> Result<(
     Ok(())
 }
 
-/// The code's row, if this is the code; counts a try that is wrong, which the caller must commit.
+/// Returns the code's row ID if the submitted code is correct. Otherwise counts a failed attempt, which the caller must
+/// commit.
 ///
-/// If it is done `again`, the code may have been used up by the first time.
+/// With `again`, accepts a code that the first attempt may have consumed.
 async fn checked(
     work: &mut Work,
     key: &CodeKey,
@@ -189,7 +190,7 @@ async fn checked(
     }
     let hash = |code: &str| key.short_hash(&given.email, given.purpose, code);
     let is_plain = code.bytes().all(|byte| byte.is_ascii_digit());
-    // Hashes are compared, so how long it takes tells nothing about the code.
+    // Comparing hashes keeps the timing from revealing anything about the code.
     if (if is_plain { hash(&code) } else { code }) == hash(&given.code) {
         return Ok(Ok(id));
     }
@@ -207,7 +208,7 @@ async fn use_up(work: &mut Work, code: &str) -> Result<(), Trouble> {
     Ok(())
 }
 
-/// Counts one code more, if there may be one; `max` 0: any number.
+/// Counts one more code, or rejects it if that exceeds `max`. A `max` of 0 means unlimited.
 async fn count(work: &mut Work, counted: &str, max: u32) -> Result<(), Trouble> {
     let sql = "insert into serverv2.code_windows as w (counted, opened, codes) values ($1, now(), 1) \
                on conflict (counted) do update set \
@@ -219,14 +220,14 @@ async fn count(work: &mut Work, counted: &str, max: u32) -> Result<(), Trouble> 
     let row = work.row(sql, &[counted.into(), ms(CODE_WINDOW_MS).into()]).await?;
     let codes: i32 = row.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
     if max > 0 && i64::from(codes) > i64::from(max) {
-        // With the transaction the count goes back.
+        // The rollback undoes the increment.
         return Err(Rejection::CodesLimited.into());
     }
     Ok(())
 }
 
-/// What is over goes with the next code: windows, codes an hour after their time (contract 9), and the
-/// tries of codes that are gone. Rows that somebody else is busy with are left to the next time.
+/// Deletes expired rate limit windows, codes that expired over an hour ago (contract 9), and the attempt counters of
+/// deleted codes. Runs whenever a code is created; locked rows are left for the next run.
 async fn forget_old(work: &mut Work) -> Result<(), Trouble> {
     let sql = "delete from serverv2.code_windows where counted in \
                (select counted from serverv2.code_windows \
@@ -244,6 +245,6 @@ async fn forget_old(work: &mut Work) -> Result<(), Trouble> {
 }
 
 fn ms(ms: u64) -> f64 {
-    // Hours: no precision is lost.
+    // Durations are hours at most, so no precision is lost.
     ms as f64
 }

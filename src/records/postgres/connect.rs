@@ -1,4 +1,4 @@
-//! New connections: to the first server that is there and fits, in the way that `sslmode` allows.
+//! Opens connections to the first reachable and suitable server, using TLS as `sslmode` specifies.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -13,34 +13,33 @@ use super::tls::TlsProblem;
 use super::trouble::{Trouble, is_read_only};
 use crate::addresses::postgres::{Host, Mode, Target};
 
-/// Names our connections in the database's own views.
+/// The `application_name` that identifies our connections in the database's system views.
 const APPLICATION: &str = "serverv2";
-/// Longest time for one of several servers to answer.
+/// Timeout for connecting to one of several servers.
 const HOST_PATIENCE: Duration = Duration::from_secs(1);
-/// Longest time for one of several addresses of a server to take a connection. The system asks a second time after a second.
+/// Timeout for connecting to one of a server's IP addresses. Allows for the OS retransmitting the SYN after one second.
 const ADDRESS_PATIENCE: Duration = Duration::from_millis(1_200);
-/// After so long without a word the network asks whether the other side is still there; so often, each time
-/// after that pause.
+/// TCP keep-alive: the idle time before the first probe, the interval between probes, and the number of probes.
 const ALIVE_AFTER: Duration = Duration::from_secs(30);
 const ALIVE_PAUSE: Duration = Duration::from_secs(10);
 const ALIVE_TRIES: u32 = 3;
-/// How long what was sent may stay without a receipt.
+/// TCP user timeout: how long sent data may remain unacknowledged.
 const RECEIPT_PATIENCE: Duration = Duration::from_secs(10);
-/// How long a connection that nobody needs may take to say goodbye.
+/// Timeout for closing a dropped connection gracefully.
 const GOODBYE: Duration = Duration::from_secs(1);
 
-/// A connection. Ends when it is dropped.
+/// A database connection. Closed on drop.
 pub(super) struct Link {
     pub(super) client: Client,
-    /// When somebody began to make it.
+    /// The time at which connecting started.
     pub(super) made: Instant,
     _needed: oneshot::Sender<()>,
 }
 
-/// Where connections lead.
+/// Opens connections to the configured servers.
 pub(super) struct Connector {
     target: Target,
-    /// Which of the servers was right the last time.
+    /// Index of the server that was last used successfully.
     last: AtomicUsize,
 }
 
@@ -49,7 +48,7 @@ impl Connector {
         Self { target, last: AtomicUsize::new(0) }
     }
 
-    /// A new connection. The names are looked up anew: they may lead elsewhere than before.
+    /// Opens a connection. Host names are resolved again each time, because their addresses may have changed.
     pub(super) async fn connect(&self) -> Result<Link, Trouble> {
         let count = self.target.hosts.len();
         if count == 1 {
@@ -73,7 +72,7 @@ impl Connector {
             }
         }
         match reader {
-            // Who only asks is answered meanwhile.
+            // Fall back to a read-only server, so that reads still work.
             Some(at) if !self.target.must_write => {
                 self.connect_to(&self.target.hosts[at], false).await
             }
@@ -91,7 +90,7 @@ impl Connector {
         };
         match (self.connect_by(host, first, must_write).await, second) {
             (Err(Trouble::Connect(error)), Some(second)) if wants_other_way(&error) => {
-                // If that is no way either, the first answer says more.
+                // If the fallback fails too, the first error is more informative.
                 let again = self.connect_by(host, second, must_write).await;
                 again.map_err(|_| Trouble::Connect(error))
             }
@@ -146,7 +145,7 @@ impl Connector {
         let (needed, unneeded) = oneshot::channel::<()>();
         tokio::spawn(async move {
             tokio::select! {
-                // Why it has ended is told to whoever uses it.
+                // The client reports the cause to its user.
                 _ = &mut connection => return,
                 _ = unneeded => {}
             }
@@ -156,7 +155,7 @@ impl Connector {
     }
 }
 
-/// Whether the server may take us with TLS if it didn't without, or the other way round.
+/// Returns whether to retry with TLS after a failure without it, or the reverse.
 fn wants_other_way(error: &tokio_postgres::Error) -> bool {
     let is_tls = std::error::Error::source(error).is_some_and(|source| source.is::<TlsProblem>());
     is_tls || error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION)

@@ -1,10 +1,9 @@
-//! Players as they were seen at the handshake, kept in mind for [`FRESH_FOR`], so that players whose
-//! connection breaks can come back while the database is away, and a crowd that reconnects does not ask it
-//! all at once.
+//! Cache of the accounts looked up in the handshake. Entries live for [`FRESH_FOR`], so that players can reconnect
+//! while the database is down and a mass reconnect does not flood it with queries.
 //!
-//! A guest who has become registered must be let in by token alone, from then on. Whoever binds an address
-//! forgets him here, and the log tells all other nodes to do the same with the tokens that follow. A look
-//! at the database that began before somebody was forgotten is not kept.
+//! Once a guest registers, they must authenticate by token only. The node that binds the email address invalidates its
+//! entry, and the other nodes do so when they apply the command that issues the new tokens. The result of a lookup that
+//! started before an invalidation is not cached.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -12,40 +11,40 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serverv2_machine::{Player, PlayerId};
 
-/// How long a player is kept in mind.
+/// Time to live of a cache entry.
 const FRESH_FOR: Duration = Duration::from_secs(30);
-/// How many are; when that many are fresh, all are forgotten.
+/// Maximum number of entries. If the cache is full and none has expired, it is cleared.
 const PLAYERS_MAX: usize = 20_000;
 
-/// See the module's text.
+/// Cache of the accounts looked up in the handshake.
 #[derive(Default)]
 pub(super) struct Door(Mutex<Seen>);
 
 #[derive(Default)]
 struct Seen {
     players: HashMap<PlayerId, (Instant, Player)>,
-    /// How often somebody was forgotten.
+    /// Number of invalidations so far.
     forgotten: u64,
 }
 
-/// When somebody began to look at the database.
+/// The cache's generation at the start of a database lookup.
 #[derive(Clone, Copy)]
 pub(super) struct Look(u64);
 
 impl Door {
-    /// The player, if he was seen lately.
+    /// Returns the cached player, unless the entry has expired.
     pub(super) fn seen(&self, id: PlayerId, now: Instant) -> Option<Player> {
         let seen = self.0.lock();
         let (at, player) = seen.players.get(&id)?;
         is_fresh(*at, now).then(|| player.clone())
     }
 
-    /// Somebody is about to look.
+    /// Returns the current generation. Call this before querying the database.
     pub(super) fn look(&self) -> Look {
         Look(self.0.lock().forgotten)
     }
 
-    /// This was seen, by a look that began then.
+    /// Caches the result of a lookup, unless there has been an invalidation since it started.
     pub(super) fn remember(&self, look: Look, player: &Player, now: Instant) {
         let mut seen = self.0.lock();
         if seen.forgotten != look.0 {
@@ -60,14 +59,14 @@ impl Door {
         seen.players.insert(player.id, (now, player.clone()));
     }
 
-    /// What was seen of this player is old.
+    /// Invalidates this player's entry.
     pub(super) fn forget(&self, id: PlayerId) {
         let mut seen = self.0.lock();
         seen.players.remove(&id);
         seen.forgotten += 1;
     }
 
-    /// What was seen of anybody is old.
+    /// Invalidates all entries.
     pub(super) fn forget_all(&self) {
         let mut seen = self.0.lock();
         seen.players.clear();

@@ -1,7 +1,7 @@
-//! A player is erased: his rows go, and his battles are told of somebody without a name.
+//! Erases a player: deletes their rows and anonymises their battles.
 //!
-//! Battles refer to players, so there are two rows that stand for all who were erased: one for each side, since nobody fights
-//! against himself. They are no accounts: nobody is let in as one of them.
+//! Battle records reference players, so two placeholder rows represent all erased players, one per seat because a
+//! player cannot battle themselves. The placeholders are not accounts and cannot be logged in to.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use serverv2_machine::{ERASED_NAME, PlayerId, Seat};
 use super::pool::{Pool, Work};
 use super::trouble::Trouble;
 
-/// Time for one statement, in the database's words.
+/// SQL that sets the statement timeout for an erasure.
 const STATEMENT: &str = "set local statement_timeout = '15s'";
 
-/// Erases a player; says how many battles he had.
+/// Erases a player and returns the number of their battles.
 pub(super) async fn player(pool: &Arc<Pool>, player: PlayerId) -> Result<u64, Trouble> {
     let id = player.to_string();
     let mut work = pool.begin().await?;
@@ -27,7 +27,7 @@ pub(super) async fn player(pool: &Arc<Pool>, player: PlayerId) -> Result<u64, Tr
          or email = (select email from players where id = $1)",
         "delete from serverv2.requests where scope = 'player ' || $1 \
          or position(convert_to($1, 'UTF8') in player) > 0",
-        // An adopted database may not do these by itself.
+        // An adopted database may lack cascading deletes for these tables.
         "delete from player_stats where player_id = $1",
         "delete from player_elo_ratings where player_id = $1",
         "delete from players where id = $1",

@@ -1,6 +1,6 @@
-//! The tables: made where they are missing, adopted where they are there. All nodes may start at once: one of
-//! them does it, under an advisory lock, in one transaction, so that poolers of any kind let it through.
-//! Whoever finds all done needs no right to make anything.
+//! Schema migrations: create missing tables and adopt existing ones. All nodes may start at once; one of them migrates
+//! under an advisory lock, in a single transaction so that any kind of connection pooler works. A node that finds the
+//! schema up to date needs no `CREATE` privilege.
 
 use std::time::Duration;
 
@@ -12,13 +12,14 @@ use super::connect::Connector;
 use super::trouble::Trouble;
 use super::value::Value;
 
-/// The steps, whose texts never change.
+/// The migrations. Their SQL must never change.
 const STEPS: [(i64, &str, &str); 3] = [
     (1, "tables", include_str!("migrations/0001_tables.sql")),
     (2, "functions", include_str!("migrations/0002_functions.sql")),
     (3, "ratings", include_str!("migrations/0003_ratings.sql")),
 ];
-/// Which steps were made, in a schema that is ours alone: an adopted database has one of its own.
+/// SQL that creates the table of applied migrations. It is in our own schema, because an adopted database has its own
+/// migrations table.
 const VERSIONS: &str = "create schema if not exists serverv2; \
     create table if not exists serverv2.migrations ( \
         version bigint primary key, \
@@ -28,47 +29,46 @@ const VERSIONS: &str = "create schema if not exists serverv2; \
         checksum bytea not null, \
         execution_time bigint not null \
     )";
-/// Time for a connection to be there.
+/// Timeout for connecting.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
-/// Time for another node to make the tables, and for this one to.
+/// Timeout for waiting for another node's migration and then running this node's.
 const MIGRATE_PATIENCE: Duration = Duration::from_secs(120);
-/// The lock's number times the checksum of the database's name is what older nodes wait for, too.
+/// Multiplied by the checksum of the database's name, this gives the advisory lock key. Older nodes use the same key.
 const LOCK: i64 = 0x3d32_ad9e;
 
-/// Why the database can't be used.
+/// Error that prevents the database from being used.
 #[derive(Debug, thiserror::Error)]
 pub enum DatabaseError {
-    /// It is not reached, or it refuses the connection.
-    #[error("can't connect to the database: {what}{}", advised(.advice))]
+    /// The database is unreachable or refuses the connection.
+    #[error("cannot connect to the database: {what}{}", advised(.advice))]
     Connect {
-        /// In its words.
+        /// The underlying error message.
         what: String,
-        /// What its owner must do; `None` if it may pass by itself.
+        /// Advice for the operator, or `None` if the error may be transient.
         advice: Option<&'static str>,
     },
-    /// It is not the one in which this cluster keeps its players.
+    /// This is not the database that stores this cluster's players.
     #[error("{}", crate::records::OTHER_DATABASE)]
     Other,
-    /// Its tables can't be made or adopted.
-    #[error("can't make the tables in the database: {what}{}", advised(.advice))]
+    /// The tables cannot be created or adopted.
+    #[error("cannot create the tables in the database: {what}{}", advised(.advice))]
     Tables {
-        /// In its words.
+        /// The underlying error message.
         what: String,
-        /// What its owner must do; `None` if it may pass by itself.
+        /// Advice for the operator, or `None` if the error may be transient.
         advice: Option<&'static str>,
     },
 }
 
-const ADVICE: &str = "check DATABASE_URL, and what its user may do";
-const MAY_NOT_MAKE: &str = "let the first start be made by a user who may create schemas and tables; from \
-    then on one is enough who may read and write them";
+const ADVICE: &str = "check DATABASE_URL and the privileges of its user";
+const MAY_NOT_MAKE: &str = "run the first start as a user who may create schemas and tables; after that, read and write privileges are enough";
 
 fn advised(advice: &Option<&'static str>) -> String {
     advice.map(|advice| format!(" ({advice})")).unwrap_or_default()
 }
 
 impl DatabaseError {
-    /// Whether waiting may help.
+    /// Returns whether a later retry may succeed.
     pub fn may_pass(&self) -> bool {
         match self {
             Self::Other => false,
@@ -93,8 +93,8 @@ impl DatabaseError {
     }
 }
 
-/// Sees to the tables; gives the database's id. With an `expected` id nothing is touched in a database of
-/// another one, or of none.
+/// Runs pending migrations and returns the database's ID. If `expected` is set, a database with a different ID or with
+/// none is left untouched.
 pub(super) async fn prepare(
     connector: &Connector,
     expected: Option<[u8; 16]>,
@@ -104,7 +104,8 @@ pub(super) async fn prepare(
     let work = async {
         let client = &link.client;
         let tables = |error| DatabaseError::tables(&Trouble::Sql(error));
-        // Who has waited for another node must see what that one has made, whatever the database's own default is.
+        // After waiting for another node, this transaction must see that node's changes, whatever the default isolation
+        // level is.
         let begin = "begin isolation level read committed";
         client.batch_execute(begin).await.map_err(tables)?;
         if expected.is_some() && named(client).await? != expected {
@@ -118,9 +119,9 @@ pub(super) async fn prepare(
         Ok(id)
     };
     let id = timeout(MIGRATE_PATIENCE, work).await.unwrap_or_else(|_| {
-        Err(DatabaseError::Tables { what: "it took too long".into(), advice: None })
+        Err(DatabaseError::Tables { what: "timed out".into(), advice: None })
     })?;
-    id.ok_or_else(|| DatabaseError::final_tables("serverv2.identity holds no id"))
+    id.ok_or_else(|| DatabaseError::final_tables("serverv2.identity contains no ID"))
 }
 
 async fn scalar<T: for<'a> tokio_postgres::types::FromSql<'a>>(
@@ -134,9 +135,9 @@ async fn scalar<T: for<'a> tokio_postgres::types::FromSql<'a>>(
     value.map_err(|error| DatabaseError::tables(&Trouble::Sql(error)))
 }
 
-/// The steps that were not made yet.
+/// Returns the migrations that have not been applied yet.
 async fn missing(client: &Client) -> Result<Vec<(i64, &'static str, &'static str)>, DatabaseError> {
-    // Without the right to look into a schema its tables can't even be asked for.
+    // Query the catalogue, because looking up a table by name requires privileges on its schema.
     let sql = "select exists (select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
                where n.nspname = 'serverv2' and c.relname = 'migrations')";
     if scalar(client, sql, &[]).await? != Some(true) {
@@ -146,7 +147,7 @@ async fn missing(client: &Client) -> Result<Vec<(i64, &'static str, &'static str
     let newest: Option<i64> = scalar::<Option<i64>>(client, sql, &[]).await?.flatten();
     if newest > STEPS.last().map(|(version, ..)| *version) {
         return Err(DatabaseError::final_tables(
-            "a newer version of this program has been at them",
+            "they were migrated by a newer version of this program",
         ));
     }
     let mut missing = Vec::new();
@@ -157,7 +158,7 @@ async fn missing(client: &Client) -> Result<Vec<(i64, &'static str, &'static str
             Some(sum) if sum == Sha384::digest(step.2).as_slice() => {}
             Some(_) => {
                 return Err(DatabaseError::final_tables(
-                    "another program has made them by other steps",
+                    "they were created by another program with different migrations",
                 ));
             }
         }
@@ -165,7 +166,7 @@ async fn missing(client: &Client) -> Result<Vec<(i64, &'static str, &'static str
     Ok(missing)
 }
 
-/// Makes what is missing, unless somebody else does meanwhile.
+/// Applies the pending migrations, unless another node does so first.
 async fn make(client: &Client) -> Result<(), DatabaseError> {
     let tables = |error| {
         let trouble = Trouble::Sql(error);
@@ -182,7 +183,7 @@ async fn make(client: &Client) -> Result<(), DatabaseError> {
     scalar::<bool>(client, sql, &[lock.into()]).await?;
     let there = "select to_regnamespace('serverv2') is not null";
     let there = scalar(client, there, &[]).await? == Some(true);
-    // Who may not make schemas is refused even where there is one.
+    // `create schema if not exists` requires the privilege even if the schema exists.
     let from = if there { VERSIONS.find("create table").unwrap_or_default() } else { 0 };
     client.batch_execute(&VERSIONS[from..]).await.map_err(tables)?;
     for (version, description, sql) in missing(client).await? {
@@ -197,7 +198,7 @@ async fn make(client: &Client) -> Result<(), DatabaseError> {
     Ok(())
 }
 
-/// The database's id, if its tables were made or adopted before.
+/// Returns the database's ID if its tables have already been created or adopted.
 async fn named(client: &Client) -> Result<Option<[u8; 16]>, DatabaseError> {
     let sql = "select exists (select from pg_class c join pg_namespace n on n.oid = c.relnamespace \
                where n.nspname = 'serverv2' and c.relname = 'identity')";
@@ -213,7 +214,7 @@ async fn named(client: &Client) -> Result<Option<[u8; 16]>, DatabaseError> {
 mod tests {
     use super::*;
 
-    /// Databases remember the sums of the steps that made them, and refuse a program with others.
+    /// A database stores the checksums of its applied migrations, and a build with different ones refuses to use it.
     #[test]
     fn a_step_that_was_released_never_changes() {
         let hex = |sql| Sha384::digest(sql).iter().map(|byte| format!("{byte:02x}")).collect();

@@ -1,6 +1,7 @@
-//! Accounts as rows of `players`.
+//! Accounts, stored in the `players` table.
 //!
-//! What is done `again` had its answer lost: it may have happened, and must not happen twice.
+//! `again` means that the response to an earlier attempt was lost: the operation may have committed and must not take
+//! effect twice.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use tokio_postgres::Row;
 use super::pool::{Pool, Work};
 use super::trouble::{Trouble, is_taken};
 
-/// The columns that [`player_of`] reads, times as milliseconds since 1970.
+/// The columns that [`player_of`] reads. Times are in milliseconds since the Unix epoch.
 macro_rules! player_columns {
     () => {
         "id, name, floor(extract(epoch from created_at) * 1000)::bigint, \
@@ -25,13 +26,13 @@ macro_rules! player_columns {
 }
 pub(super) use player_columns;
 
-/// The account in a row.
+/// Converts a row to an account.
 pub(super) fn player_of(row: &Row) -> Result<Player, Trouble> {
     let wall = |ms: i64| WallTime(u64::try_from(ms).unwrap_or_default());
     let time = |column| Ok::<_, Trouble>(row.try_get::<_, Option<i64>>(column)?.map(wall));
     let (id, name): (String, String) = (row.try_get(0)?, row.try_get(1)?);
     Ok(Player {
-        // Only an address can lead to an id that is not of this form; it belongs to nobody who could log in.
+        // Only a lookup by email address can return a malformed ID, and no player can log in with one.
         id: id.parse().map_err(|_| Rejection::PlayerUnknown)?,
         name: name.into(),
         created: time(2)?.unwrap_or_default(),
@@ -41,7 +42,7 @@ pub(super) fn player_of(row: &Row) -> Result<Player, Trouble> {
     })
 }
 
-/// The account that a statement gives, if there is one.
+/// Runs a query with one parameter and returns the account, if any.
 async fn only(
     work: &mut Work,
     sql: &str,
@@ -60,7 +61,7 @@ pub(super) async fn by_email(work: &mut Work, email: &Email) -> Result<Option<Pl
     only(work, sql, email.as_str()).await
 }
 
-/// As [`find`], with nothing else to do.
+/// Runs [`find`] in its own transaction.
 pub(super) async fn by_id(pool: &Arc<Pool>, id: PlayerId) -> Result<Option<Player>, Trouble> {
     let mut work = pool.begin().await?;
     let found = find(&mut work, id).await?;
@@ -68,7 +69,7 @@ pub(super) async fn by_id(pool: &Arc<Pool>, id: PlayerId) -> Result<Option<Playe
     Ok(found)
 }
 
-/// As [`by_email`], with nothing else to do.
+/// Runs [`by_email`] in its own transaction.
 pub(super) async fn by_address(pool: &Arc<Pool>, email: &Email) -> Result<Option<Player>, Trouble> {
     let mut work = pool.begin().await?;
     let found = by_email(&mut work, email).await?;
@@ -76,7 +77,7 @@ pub(super) async fn by_address(pool: &Arc<Pool>, email: &Email) -> Result<Option
     Ok(found)
 }
 
-/// What these players are called.
+/// Returns the names of these players.
 pub(super) async fn called(
     pool: &Arc<Pool>,
     players: &[PlayerId],
@@ -116,7 +117,7 @@ pub(super) async fn create(
     if let Some(player) = answered(&mut work, key, "create-guest").await? {
         return Ok(player);
     }
-    // Nobody else has this id: it was made for this guest.
+    // The ID was generated for this guest, so an existing row is from the earlier attempt.
     if again && let Some(player) = find(&mut work, guest.player).await? {
         return Ok(player);
     }
@@ -169,7 +170,7 @@ fn check_name(name: &str) -> Result<(), Rejection> {
     if fits { Ok(()) } else { Err(Rejection::NameInvalid) }
 }
 
-/// What was answered to this key. Until the transaction ends nobody else asks by it.
+/// Returns the stored response for this idempotency key, and locks the key until the transaction ends.
 async fn answered(
     work: &mut Work,
     key: Option<&ScopedKey>,
@@ -192,11 +193,11 @@ async fn answered(
     if before != kind {
         return Err(Rejection::KeyReused.into());
     }
-    // Nobody but this program writes there; what another version has written is done anew.
+    // Only this program writes here. If a response from another version cannot be decoded, the request runs again.
     Ok(Player::decode(&player).ok())
 }
 
-/// Whether there is an answer to this key.
+/// Returns whether a response is stored for this idempotency key.
 pub(super) async fn has_answered(pool: &Arc<Pool>, key: &ScopedKey) -> Result<bool, Trouble> {
     let (scope, key) = names(key);
     let mut work = pool.begin().await?;
@@ -220,7 +221,7 @@ async fn remember(
     Ok(())
 }
 
-/// A key's scope and the key itself. No two scopes have the same text.
+/// Returns the scope and the key as strings. Distinct scopes have distinct strings.
 fn names(key: &ScopedKey) -> (String, String) {
     let scope = match &key.scope {
         KeyScope::Player(player) => format!("player {player}"),

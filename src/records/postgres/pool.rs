@@ -1,15 +1,14 @@
-//! Connections that are kept, and lent for one transaction each.
+//! Connection pool. A connection is checked out for one transaction at a time.
 //!
-//! Everything is done in a transaction, by statements without a name: that is all that a pooler between us
-//! and the database leaves whole when it lends out its own connections by the transaction. Settings that are
-//! to hold are made in the transaction, too, and nobody else finds them.
+//! Everything runs in a transaction with unnamed statements, because nothing else works through a pooler in transaction
+//! mode. Settings are also local to the transaction, so they do not leak to other clients.
 //!
-//! * The first word to a kept connection shows whether it is still there. If it isn't, all that were kept
-//!   beside it are dropped: they have gone the same way, or lead to a server that is no longer the right one.
-//!   One that says nothing may be gone, or wait for its turn at a busy pooler: a new one shows which.
-//! * Whoever can't have a new connection takes the next one that comes back: a pooler or a full database may
-//!   give us fewer than we may have.
-//! * A connection on which something was begun and not ended is never lent again.
+//! * The first statement on an idle connection shows whether it is still alive. If it is not, all idle connections are
+//!   dropped: they have failed too, or lead to a server that is no longer the right one. A connection that does not
+//!   respond may be dead or queued at a busy pooler; opening a new one shows which.
+//! * A caller that cannot open a new connection takes the next one that is returned, because a pooler or a full
+//!   database may allow fewer connections than the configured maximum.
+//! * A connection with an unfinished statement or transaction is never reused.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,38 +22,39 @@ use super::connect::{Connector, Link};
 use super::trouble::Trouble;
 use super::value::Value;
 
-/// Longest wait for a connection.
+/// Timeout for acquiring a connection.
 pub(crate) const CONNECTION_PATIENCE: Duration = Duration::from_millis(2_500);
-/// How long a kept connection may take for its first answer.
+/// How long an idle connection may take to respond to its first statement.
 const LIFE_SIGN: Duration = Duration::from_millis(800);
-/// How long somebody tries to have a new connection before one that comes back is as good.
+/// How long a caller waits for a new connection before it also accepts a returned one.
 const NEW_BEFORE_OLD: Duration = Duration::from_millis(100);
-/// Pause between two tries to have a new one.
+/// Delay between attempts to open a connection.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
-/// How long a connection is kept that nobody uses. Other nodes may wait for its place at a pooler.
+/// Maximum idle time of a connection. Other nodes may be waiting for its slot at a pooler.
 const IDLE_MAX: Duration = Duration::from_secs(30);
-/// How old one may become: names may lead elsewhere by then, and the server's memory of it grows.
+/// Maximum age of a connection, because DNS records change and its memory use on the server grows.
 const AGE_MAX: Duration = Duration::from_secs(1_800);
-/// Pause between two looks at who is idle.
+/// Interval between sweeps for idle connections.
 const SWEEP_PAUSE: Duration = Duration::from_secs(5);
-/// What the server side holds to: longer than any of our statements takes, shorter than somebody waits. Each statement must
-/// see what others have committed while it waited for its turn, whatever the database's own default is.
+/// Starts a transaction. The server-side timeouts are longer than any of our statements takes and shorter than a caller
+/// waits. The isolation level is explicit because a statement must see what others committed while it waited for a
+/// lock.
 const BEGIN: &str = "begin isolation level read committed; set local statement_timeout = '3s'; set local lock_timeout = '2s'; \
     set local idle_in_transaction_session_timeout = '5s'; set local time zone 'UTC'";
 
-/// See the module's text.
+/// A pool of PostgreSQL connections.
 pub(crate) struct Pool {
     connector: Connector,
     places: Arc<Semaphore>,
     idle: Mutex<Idle>,
-    /// Somebody has given one back.
+    /// Notified when a connection is returned.
     returned: Notify,
 }
 
 struct Idle {
-    /// The one that was used last comes last.
+    /// Idle connections, with the most recently used last.
     kept: Vec<Kept>,
-    /// Connections from before then are not used again.
+    /// Connections created before this time are not reused.
     trusted_from: Instant,
 }
 
@@ -82,12 +82,12 @@ impl Pool {
         pool
     }
 
-    /// Makes connections that nobody keeps.
+    /// Returns the connector, for opening connections outside the pool.
     pub(super) fn connector(&self) -> &Connector {
         &self.connector
     }
 
-    /// Begins a transaction.
+    /// Starts a transaction.
     pub(crate) async fn begin(self: &Arc<Self>) -> Result<Work, Trouble> {
         let late = Instant::now() + CONNECTION_PATIENCE;
         let place = timeout_at(late, self.places.clone().acquire_owned()).await;
@@ -100,7 +100,7 @@ impl Pool {
         Ok(Work { lent: Some(lent), is_asking: false, is_broken: false, last_word: "rollback" })
     }
 
-    /// One of those that are kept, in a transaction, or a new one that is there sooner.
+    /// Starts a transaction on an idle connection, or on a new one if that responds sooner.
     async fn kept(&self, late: Instant) -> Option<Link> {
         loop {
             let kept = self.idle.lock().kept.pop()?;
@@ -119,7 +119,7 @@ impl Pool {
         }
     }
 
-    /// Begins a transaction on a kept connection.
+    /// Starts a transaction on the given idle connection.
     async fn wake(&self, link: &Link, late: Instant) -> Woken {
         let of = |begun: Result<(), _>| if begun.is_ok() { Woken::Itself } else { Woken::Gone };
         let mut beginning = std::pin::pin!(link.client.batch_execute(BEGIN));
@@ -145,7 +145,7 @@ impl Pool {
         Ok(link)
     }
 
-    /// A new connection, in a transaction, or one that comes back meanwhile.
+    /// Starts a transaction on a new connection, or on one that is returned in the meantime.
     async fn new_or_returned(&self, late: Instant) -> Result<Link, Trouble> {
         let old_is_good = Instant::now() + NEW_BEFORE_OLD;
         let connect = |pause| async move {
@@ -181,7 +181,7 @@ impl Pool {
         }
     }
 
-    /// What was connected until now is not used again.
+    /// Prevents all existing connections from being reused.
     pub(crate) fn distrust(&self) {
         let mut idle = self.idle.lock();
         idle.trusted_from = Instant::now();
@@ -189,18 +189,18 @@ impl Pool {
     }
 }
 
-/// What became of the first word to a kept connection.
+/// Outcome of the first statement on an idle connection.
 enum Woken {
     Itself,
-    /// It is not there.
+    /// The connection is dead.
     Gone,
-    /// A new one has answered sooner.
+    /// A new connection responded sooner.
     Another(Link),
-    /// Nobody has answered in time.
+    /// No connection responded in time.
     Not,
 }
 
-/// A connection that somebody has for a while.
+/// A connection that is checked out of the pool.
 struct Lent {
     link: Link,
     pool: Arc<Pool>,
@@ -219,19 +219,19 @@ impl Lent {
     }
 }
 
-/// A transaction. Without [`Self::commit`] nothing of it has happened.
+/// A transaction. It has no effect unless [`Self::commit`] is called.
 pub(crate) struct Work {
     lent: Option<Lent>,
-    /// An answer is awaited.
+    /// Whether a statement is in flight.
     is_asking: bool,
-    /// The transaction can't be committed.
+    /// Whether a statement has failed, so that the transaction cannot be committed.
     is_broken: bool,
-    /// How it ends if nobody says so.
+    /// The statement that ends the transaction on drop.
     last_word: &'static str,
 }
 
 impl Work {
-    /// The rows that a statement gives.
+    /// Runs a query and returns its rows.
     pub(crate) async fn rows(
         &mut self,
         sql: &str,
@@ -246,7 +246,7 @@ impl Work {
         Ok(answer?)
     }
 
-    /// The only row that a statement gives, if there is one.
+    /// Runs a query and returns its first row, if any.
     pub(crate) async fn row(
         &mut self,
         sql: &str,
@@ -255,7 +255,7 @@ impl Work {
         Ok(self.rows(sql, values).await?.into_iter().next())
     }
 
-    /// How many rows a statement changes.
+    /// Executes a statement and returns the number of affected rows.
     pub(crate) async fn run(&mut self, sql: &str, values: &[Value<'_>]) -> Result<u64, Trouble> {
         let lent = self.lent.as_ref().ok_or(Trouble::Late)?;
         let values: Vec<_> = values.iter().map(Value::typed).collect();
@@ -266,12 +266,12 @@ impl Work {
         Ok(answer?)
     }
 
-    /// Nothing was changed: nobody needs to wait for the end.
+    /// Ends a read-only transaction in the background, without waiting.
     pub(crate) fn was_looking(mut self) {
         self.last_word = "end";
     }
 
-    /// Makes it happen. If the answer is lost, it may have.
+    /// Commits the transaction. If the response is lost, it may still have committed.
     pub(crate) async fn commit(mut self) -> Result<(), Trouble> {
         let lent = self.lent.as_ref().filter(|_| !self.is_broken).ok_or(Trouble::Late)?;
         self.is_asking = true;
@@ -291,12 +291,12 @@ impl Work {
 impl Drop for Work {
     fn drop(&mut self) {
         let Some(lent) = self.lent.take() else { return };
-        // Nobody knows where the other side is.
+        // The state of the connection is unknown, so discard it.
         if self.is_asking || lent.link.client.is_closed() {
             return;
         }
         let last_word = self.last_word;
-        // While the program ends there may be nobody left to do it.
+        // The runtime may already be gone during shutdown.
         let Ok(runtime) = tokio::runtime::Handle::try_current() else { return };
         runtime.spawn(async move {
             let ended = timeout(LIFE_SIGN, lent.link.client.batch_execute(last_word)).await;

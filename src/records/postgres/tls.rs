@@ -1,5 +1,5 @@
-//! TLS as PostgreSQL's documentation defines it: `sslmode` says whether there is any and what is checked,
-//! `sslrootcert` who may vouch, and nobody else does then.
+//! TLS as PostgreSQL's documentation defines it: `sslmode` controls whether TLS is used and what is verified. If
+//! `sslrootcert` is set, only its CAs are trusted.
 
 use std::io;
 use std::pin::Pin;
@@ -20,12 +20,12 @@ use crate::certificates::fields;
 use crate::certificates::verifier::{Check, Verifier};
 use crate::text;
 
-/// Why there is no TLS with a server that speaks it, or would.
+/// Error in setting up TLS with a database server.
 #[derive(Debug, thiserror::Error)]
 #[error("{what}")]
 pub(crate) struct TlsProblem {
     what: String,
-    /// Whether it is the network's and not the certificates' fault.
+    /// Whether the cause is the network rather than the certificates.
     pub(super) is_passing: bool,
 }
 
@@ -43,7 +43,7 @@ impl From<io::Error> for TlsProblem {
 }
 
 impl Wish {
-    /// Reads the certificates, which may be others than the last time.
+    /// Builds a connector. Reads the certificates each time, because they may have changed.
     pub(super) fn connector(&self) -> Result<Connector, TlsProblem> {
         let file = match &self.authorities {
             None | Some(Authorities::System) => None,
@@ -64,7 +64,7 @@ impl Wish {
         };
         let mut roots = RootCertStore::empty();
         if file.is_some() {
-            // What isn't an authority's may still be the server's own.
+            // A certificate that is not a CA certificate may still be the server's own.
             roots.add_parsable_certificates(own.iter().cloned());
         } else {
             roots = known(self.authorities == Some(Authorities::System)).clone();
@@ -90,7 +90,7 @@ impl Wish {
                 let chain = certificates("sslcert", &read("sslcert", certificate)?)?;
                 let key = PrivateKeyDer::from_pem_slice(&text::file::pem(&read("sslkey", key)?))
                     .map_err(|_| {
-                        TlsProblem::new("sslkey holds no key without a password".into())
+                        TlsProblem::new("sslkey contains no unencrypted private key".into())
                     })?;
                 config
                     .with_client_auth_cert(chain, key)
@@ -105,19 +105,19 @@ impl Wish {
 }
 
 fn unread(parameter: &str, error: &io::Error) -> TlsProblem {
-    TlsProblem::new(format!("the file of {parameter} can't be read: {error}"))
+    TlsProblem::new(format!("cannot read the {parameter} file: {error}"))
 }
 
 fn certificates(parameter: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsProblem> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text::file::pem(pem)).collect();
     let found = found.ok().filter(|found| !found.is_empty());
     found.ok_or_else(|| {
-        TlsProblem::new(format!("the file of {parameter} holds no certificate in PEM format"))
+        TlsProblem::new(format!("the {parameter} file contains no PEM certificate"))
     })
 }
 
-/// Whom this machine trusts. Where it trusts nobody, as in a small image, or where nobody was asked for,
-/// the authorities that browsers trust count.
+/// Returns the system's trusted roots. Adds the bundled web PKI roots if the system has none, as in a minimal image, or
+/// if `only_system` is false.
 fn known(only_system: bool) -> &'static RootCertStore {
     static KNOWN: [OnceLock<RootCertStore>; 2] = [OnceLock::new(), OnceLock::new()];
     KNOWN[usize::from(only_system)].get_or_init(|| {
@@ -130,7 +130,7 @@ fn known(only_system: bool) -> &'static RootCertStore {
     })
 }
 
-/// Makes the driver's connections encrypted ones.
+/// TLS connector for the PostgreSQL driver.
 #[derive(Clone)]
 pub(super) struct Connector {
     config: Arc<ClientConfig>,
@@ -148,17 +148,17 @@ where
     fn make_tls_connect(&mut self, host: &str) -> Result<Handshake, TlsProblem> {
         let name = match ServerName::try_from(host.to_owned()) {
             Ok(name) => name,
-            // Nobody looks at it.
+            // The name is not verified.
             Err(_) if !self.needs_name => ServerName::from(std::net::Ipv4Addr::LOCALHOST),
             Err(_) => {
-                return Err(TlsProblem::new("no certificate can have its host's name".into()));
+                return Err(TlsProblem::new("the host name is not valid for a certificate".into()));
             }
         };
         Ok(Handshake { connector: self.config.clone().into(), name })
     }
 }
 
-/// See [`Connector`].
+/// A pending TLS handshake, created by [`Connector`].
 pub(super) struct Handshake {
     connector: TlsConnector,
     name: ServerName<'static>,
@@ -177,7 +177,7 @@ where
     }
 }
 
-/// An encrypted connection.
+/// A TLS stream to the database.
 pub(super) struct Encrypted<S>(tokio_rustls::client::TlsStream<S>);
 
 impl<S: AsyncRead + AsyncWrite + Unpin> TlsStream for Encrypted<S> {
