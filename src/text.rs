@@ -1,9 +1,11 @@
-//! Text from outside, by whichever way it comes: what can be mended is, what can't be kept is refused.
+//! Sanitises text from external sources: repairs it where possible, and rejects text that cannot be stored.
 //!
-//! Our clients' language holds halves of characters: a name that was cut to a length may end in the middle of an
-//! emoji. UTF-8 has no such thing, so each half becomes U+FFFD, as it does when a browser sends it as plain text.
-//! A NUL is a character like others everywhere but in PostgreSQL. What would be kept is refused with one in it, whether
-//! or not there is a PostgreSQL, so that nothing changes when accounts move there; what is looked for isn't found.
+//! JavaScript strings can contain lone surrogates, for example when a name is truncated in the middle of an emoji.
+//! UTF-8 cannot encode them, so each becomes U+FFFD, as it does when a browser sends it as plain text.
+//!
+//! NUL is an ordinary character everywhere except in PostgreSQL. Text to be stored is rejected if it contains NUL, with
+//! or without PostgreSQL, so that behaviour does not change when accounts move there. Lookups of such text find
+//! nothing.
 
 pub(crate) mod file;
 pub mod secret;
@@ -13,14 +15,14 @@ use std::borrow::Cow;
 
 use serde_json::Value as Json;
 
-/// Text of JSON in which no escape stands for half a character.
+/// Replaces the escapes of lone surrogates in JSON text with the escape of U+FFFD.
 pub(crate) fn mended(json: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(json);
     let mut at = 0;
     while let Some(next) = json.as_bytes().get(at..).and_then(|rest| memchr::memchr(b'\\', rest)) {
         let escape = at + next;
         at = match (unit(json, escape), unit(json, escape + 6)) {
-            // Whatever it is, it is two bytes long at least.
+            // Every other escape is at least two bytes long.
             (None, _) => escape + 2,
             (Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)) => escape + 12,
             (Some(0xd800..=0xdfff), _) => {
@@ -33,19 +35,19 @@ pub(crate) fn mended(json: &str) -> Cow<'_, str> {
     text
 }
 
-/// The UTF-16 unit that is escaped here, if one is: `\u1234`.
+/// Returns the UTF-16 code unit if a `\u1234` escape starts at `at`.
 fn unit(json: &str, at: usize) -> Option<u16> {
     let digits = json.get(at..at + 6)?.strip_prefix("\\u")?;
     let plain = digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     plain.then(|| u16::from_str_radix(digits, 16).ok()).flatten()
 }
 
-/// Whether every database keeps this text.
+/// Returns whether every supported database can store this text.
 pub(crate) fn is_lasting(text: &str) -> bool {
     !text.contains('\0')
 }
 
-/// Whether every database keeps all texts in there.
+/// Returns whether every supported database can store all strings and keys in this value.
 pub(crate) fn is_all_lasting(value: &Json) -> bool {
     match value {
         Json::String(text) => is_lasting(text),
@@ -72,7 +74,7 @@ mod tests {
             (r#""\udc20\ud83d""#, r#""\ufffd\ufffd""#),
             (r#""\ud83d\ud83d\udc20x""#, r#""\ufffd\ud83d\udc20x""#),
             (r#""\ud83d\n""#, r#""\ufffd\n""#),
-            // An escaped backslash and four letters.
+            // An escaped backslash followed by plain characters.
             (r#""\\ud83d""#, r#""\\ud83d""#),
             (r#""\\\ud83d""#, r#""\\\ufffd""#),
             (r#""\ud83""#, r#""\ud83""#),
@@ -93,7 +95,7 @@ mod tests {
     }
 
     proptest! {
-        /// As the standard library reads UTF-16 with halves in it.
+        /// The result matches the standard library's lossy UTF-16 decoding.
         #[test]
         fn any_utf_16_becomes_text(
             units in prop::collection::vec(prop_oneof![any::<u16>(), 0xd700_u16..0xe100], 0..12),

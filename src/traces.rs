@@ -1,11 +1,11 @@
-//! Traces: what became of a player's event, from his socket through the log to the other player's, as one picture.
+//! Distributed tracing of a player's event: from their socket, through the Raft log, to the other player's socket.
 //!
-//! Every node sends what it has done by OTLP, as JSON over HTTP, to the collector that `OTEL_EXPORTER_OTLP_ENDPOINT`
-//! names; without one all of this costs a look at an empty place. Nodes need not tell each other of a trace: its id is a
-//! hash of the request's, which stands in the log, and so is each span's. For the same reason all of them pick the same
-//! requests where only a part is wanted.
+//! Each node exports its spans by OTLP, as JSON over HTTP, to the collector set in `OTEL_EXPORTER_OTLP_ENDPOINT`.
+//! Without a collector, tracing costs only a check of an unset static. Nodes do not propagate trace context: trace and
+//! span ids are hashes of the request id, which is in the Raft log. For the same reason, all nodes sample the same
+//! requests.
 //!
-//! Nothing waits for the collector. What finds no place in the queue is dropped and counted.
+//! Nothing blocks on the collector. Spans that do not fit in the queue are dropped and counted.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,11 +22,11 @@ use crate::config::{Settings, TraceSettings};
 
 mod collector;
 
-/// Spans that wait to be sent.
+/// Capacity of the span queue.
 const WAITING_MAX: usize = 8_192;
-/// Spans in one message.
+/// Maximum number of spans per export request.
 const BATCH_MAX: usize = 512;
-/// Longest time that a span waits for others.
+/// Maximum time that a span waits for its batch to fill.
 const BATCH_EVERY: Duration = Duration::from_secs(2);
 
 static TRACES: OnceLock<Traces> = OnceLock::new();
@@ -36,24 +36,25 @@ struct Traces {
     dropped: AtomicU64,
     node: u64,
     cluster: String,
-    /// Half of the trace ids that are below this are wanted: the way in which all of OpenTelemetry chooses.
+    /// Sampling threshold. A trace is sampled if the last 8 bytes of its id, shifted right by one bit, are below it, as
+    /// in OpenTelemetry's ratio-based sampler.
     below: u64,
 }
 
-/// A step of what follows from an event.
+/// A stage in the handling of an event. Each stage is one span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A player's event, until he has his answer.
+    /// From receiving a player's event until its ack.
     Event,
-    /// From the proposal until it is committed and applied on the node that made it.
+    /// From the proposal until the entry is committed and applied on the proposing node.
     Log,
-    /// A node learns what was decided.
+    /// A node applies the committed entry.
     Applied,
-    /// A node tells players what that came to.
+    /// A node sends the results to players.
     Told,
 }
 
-/// A step that has begun.
+/// A span that has started and not yet ended.
 pub(crate) struct Open {
     traces: &'static Traces,
     request: RequestId,
@@ -62,7 +63,7 @@ pub(crate) struct Open {
     began: SystemTime,
 }
 
-/// Begins to send, if the settings name a collector.
+/// Starts the exporter, if a collector is configured.
 pub(crate) fn start(settings: &Settings) {
     let Some((address, headers)) = settings.traces.collector() else { return };
     let to = collector::Collector { address, headers };
@@ -75,13 +76,13 @@ pub(crate) fn start(settings: &Settings) {
         below: (settings.traces.ratio() * (1_u64 << 63) as f64) as u64,
     };
     if TRACES.set(traces).is_ok() {
-        info!(collector = to.shown(), "traces are sent");
+        info!(collector = to.shown(), "exporting traces");
         let resource = resource(settings, &settings.traces);
         tokio::spawn(send(spans, to, resource));
     }
 }
 
-/// Begins a step, if anybody wants to see it.
+/// Starts a span, if tracing is enabled and the request is sampled.
 pub(crate) fn begin(step: Step, name: &'static str, request: RequestId) -> Option<Open> {
     let traces = TRACES.get()?;
     let is_wanted = traces.wants(&traces.trace_of(request));
@@ -95,7 +96,7 @@ impl Traces {
     }
 
     fn span_of(&self, trace: &[u8; 16], step: Step) -> [u8; 8] {
-        // The first two happen once, the others on each node.
+        // The first two stages occur once per trace, the others once per node.
         let node = if matches!(step, Step::Event | Step::Log) { 0 } else { self.node };
         let hash = Sha256::digest(format!("{}/{step:?}/{node}", hex(trace)));
         std::array::from_fn(|at| hash[at])
@@ -108,7 +109,7 @@ impl Traces {
 }
 
 impl Open {
-    /// The step is over; tells what is known of it.
+    /// Ends the span and queues it with the given attributes.
     pub(crate) fn end(self, about: &[(&str, &dyn std::fmt::Display)]) {
         let Self { traces, request, step, name, began } = self;
         let trace = traces.trace_of(request);
@@ -124,7 +125,7 @@ impl Open {
             attribute("request.id", &request.to_string()),
             attribute("node.id", &traces.node.to_string()),
         ];
-        // A server's work for a client, or something within.
+        // OTLP span kinds: 2 is `SERVER`, 1 is `INTERNAL`.
         let kind = if step == Step::Event { 2 } else { 1 };
         let span = json!({
             "traceId": hex(&trace),
@@ -154,7 +155,7 @@ fn attribute(key: &str, value: &str) -> Json {
     json!({"key": key, "value": {"stringValue": value}})
 }
 
-/// Who sends.
+/// Returns the OTLP resource that describes this node.
 fn resource(settings: &Settings, traces: &TraceSettings) -> Json {
     let own = [
         ("service.name", traces.service_name()),
@@ -167,7 +168,7 @@ fn resource(settings: &Settings, traces: &TraceSettings) -> Json {
     json!({"attributes": own.chain(given).collect::<Vec<_>>()})
 }
 
-/// Sends what there is, a few times a second at most, until the process ends.
+/// Exports spans in batches until the process exits.
 async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resource: Json) {
     let trouble = Lasting::new();
     let mut batch = Vec::new();
@@ -175,7 +176,7 @@ async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resourc
         let full = async {
             while batch.len() < BATCH_MAX && spans.recv_many(&mut batch, BATCH_MAX).await > 0 {}
         };
-        // What has come until then is sent.
+        // On timeout, send the partial batch.
         let _ = tokio::time::timeout(BATCH_EVERY, full).await;
         let scope = json!({"name": "serverv2", "version": env!("CARGO_PKG_VERSION")});
         let message = json!({"resourceSpans": [{
@@ -186,12 +187,12 @@ async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resourc
             Ok(()) => {
                 if trouble.over() {
                     let dropped = TRACES.get().map_or(0, |it| it.dropped.load(Ordering::Relaxed));
-                    info!(dropped, "traces are taken again");
+                    info!(dropped, "trace export recovered");
                 }
             }
             Err(error) => {
                 if trouble.met(&error).is_some() {
-                    warn!(%error, collector = to.shown(), "traces are not taken, and lost");
+                    warn!(%error, collector = to.shown(), "trace export failed; dropping spans");
                 }
             }
         }

@@ -1,7 +1,7 @@
-//! The files of the pages that this server has for browsers, as they stand in `web/`.
+//! Serves the static files in `web/` to browsers.
 //!
-//! They are a part of the binary. A debug build reads them from the sources, so that a page can be written without
-//! building anything.
+//! The files are embedded in the binary. A debug build reads them from the source tree, so pages can be edited without
+//! rebuilding.
 
 use std::borrow::Cow;
 
@@ -14,10 +14,10 @@ use axum::http::header::{
 use axum::response::{IntoResponse, Response};
 use rust_embed::RustEmbed;
 
-/// Nothing comes from another host, and nobody shows these pages inside of his own.
+/// Content security policy: no resources from other hosts, and no embedding in frames.
 const ONLY_FROM_HERE: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:; \
                               connect-src 'self' ws: wss:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
-/// They belong to the version that runs: browsers ask whether they are still the same.
+/// The files change with the server version, so browsers must revalidate them.
 const ASK_AGAIN: &str = "no-cache";
 
 #[derive(RustEmbed)]
@@ -29,9 +29,9 @@ const ASK_AGAIN: &str = "no-cache";
 #[exclude = "*node_modules/*"]
 struct Files;
 
-/// A file by its path below `web/`, as an answer.
+/// Returns the response for a file, given its path relative to `web/`.
 pub(crate) fn file(path: &str) -> Option<Response> {
-    // From the disk, a path could lead elsewhere.
+    // Prevent path traversal when files are read from disk.
     if path.split('/').any(|part| part.is_empty() || part.starts_with('.')) {
         return None;
     }
@@ -56,7 +56,7 @@ pub(crate) fn file(path: &str) -> Option<Response> {
     Some((headers, bytes).into_response())
 }
 
-/// `GET /web/…`: what pages share. Each page itself has its own place.
+/// `GET /web/…`: assets shared by the pages. Each page has its own route.
 pub(crate) async fn shared(Path(path): Path<String>) -> Response {
     let is_page = ["play/", "console/", "rules/"].iter().any(|page| path.starts_with(page));
     let found = file(&path).filter(|_| !is_page);

@@ -1,7 +1,7 @@
-//! `/rules/`: the page on which authors try the rules in their packs folder, where `serverv2 dev` serves one.
+//! `/rules/`: the workbench page of `serverv2 dev`, on which authors try the rules in their packs directory.
 //!
-//! The page is `web/rules/`, the battle on it is `rules::workbench`. Here its folder is watched: when a file changes, that
-//! battle goes on by the new rules, and new battles of this server are played by them, too.
+//! The page is in `web/rules/`, and `rules::workbench` runs its battle. This module watches the pack directory. When a
+//! file changes, the workbench battle continues with the new rules, and the server uses them for new battles.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,9 +29,9 @@ use crate::server::packs;
 use crate::system::random;
 use crate::web;
 
-/// How long a page may wait for something new.
+/// Timeout for a long-poll request from the page.
 const WAIT_MAX: Duration = Duration::from_secs(25);
-/// How often files are looked at. One that has changed is read once it has stayed the same for as long.
+/// Polling interval for file changes. A changed file is read once it has been stable for one interval.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 struct Bench {
@@ -39,10 +39,10 @@ struct Bench {
     changed: watch::Sender<u64>,
 }
 
-/// The page and what it asks for; nothing where no pack brings rules.
+/// Returns the routes of the page and its API, or `None` if no pack has rules.
 pub(crate) fn router(app: &Arc<App>) -> Option<Router> {
     let folder = rules_folder(&app.settings)?;
-    // Before they are read: what is saved meanwhile is new.
+    // Take the fingerprint before reading, so that a save in between is detected as a change.
     let known = stamp(&folder);
     let first = read(&folder);
     let (launch, limits, now) = (studio::launch(), Limits::default(), random::wall_ms());
@@ -72,7 +72,7 @@ fn page(file: &str) -> Response {
     found.unwrap_or_else(|| StatusCode::NOT_FOUND.into_response())
 }
 
-/// The first folder whose pack brings rules, or would if they were not broken.
+/// Returns the first directory whose pack has rules, even if they fail to load.
 pub(crate) fn rules_folder(settings: &Settings) -> Option<PathBuf> {
     let folders = engines::pack_folders(settings.packs_dir.as_deref()?).ok()?;
     folders.into_iter().find(|folder| !matches!(pack::read(folder), Ok(None)))
@@ -81,15 +81,15 @@ pub(crate) fn rules_folder(settings: &Settings) -> Option<PathBuf> {
 fn read(folder: &Path) -> Result<Arc<Bundle>, String> {
     match pack::read(folder) {
         Ok(Some(bundle)) => Ok(Arc::new(bundle)),
-        Ok(None) => Err("pack.json names no \"rules\"".to_owned()),
+        Ok(None) => Err("pack.json has no \"rules\" key".to_owned()),
         Err(error) => Err(error.to_string()),
     }
 }
 
-/// Files, when they were written, and their bytes.
+/// Path, modification time and size of each file.
 type Stamp = Vec<(PathBuf, Option<SystemTime>, u64)>;
 
-/// Which files there are, and when they were written.
+/// Returns the fingerprint of a pack's files, for detecting changes.
 fn stamp(folder: &Path) -> Stamp {
     let files = pack::files(folder).into_iter();
     let stamped = files.map(|file| match file.metadata() {
@@ -99,10 +99,10 @@ fn stamp(folder: &Path) -> Stamp {
     stamped.collect()
 }
 
-/// Brings each new version of the files to the page and into the cluster, for ever.
+/// Watches the files, and loads each new version into the workbench and the cluster. Never returns.
 async fn follow(app: Arc<App>, bench: Arc<Bench>, folder: PathBuf, mut known: Stamp) {
     let mut seen = known.clone();
-    // The data folder may have played another game, or an older version of this one.
+    // The data directory may have another game active, or an older version of this one.
     if let Ok(bundle) = read(&folder) {
         activate(&app, bundle).await;
     }
@@ -123,34 +123,34 @@ async fn follow(app: Arc<App>, bench: Arc<Bench>, folder: PathBuf, mut known: St
             bench.changed.send_replace(scene.number);
         });
         if reloading.await.is_err() {
-            warn!("the rules could not be brought to their page");
+            warn!("failed to reload the rules in the workbench");
         }
         match bundle {
             Ok(bundle) => activate(&app, bundle).await,
-            Err(error) => warn!(error, "the rules can't be read"),
+            Err(error) => warn!(error, "failed to read the rules"),
         }
     }
 }
 
-/// From here on new battles are played by these rules.
+/// Activates these rules for new battles.
 async fn activate(app: &Arc<App>, bundle: Arc<Bundle>) {
     let engines = app.engines.clone();
     let brought = tokio::task::spawn_blocking(move || engines.bring(&bundle)).await;
-    // What is wrong with them stands on the page.
+    // The page already shows any error in the rules.
     let Ok(Ok(pack)) = brought else { return };
     if app.cluster.read(|machine, _| machine.active_pack() == Some(&pack)).value {
         return;
     }
     if let Err(error) = packs::store(&app.cluster, &app.engines, &pack).await {
-        return warn!(%pack, %error, "the new rules can't be stored");
+        return warn!(%pack, %error, "failed to store the new rules");
     }
     match app.cluster.activate_pack(pack.clone()).await {
-        Ok(()) => info!(%pack, "new battles are played by the new rules"),
-        Err(error) => warn!(%pack, %error, "the new rules can't be activated"),
+        Ok(()) => info!(%pack, "new battles use the new rules"),
+        Err(error) => warn!(%pack, %error, "failed to activate the new rules"),
     }
 }
 
-/// Does something at the bench, off the threads that serve sockets, and tells every page.
+/// Runs `work` on the workbench in a blocking task, and notifies all open pages of any change.
 async fn at<T: Send + 'static>(
     bench: Arc<Bench>,
     work: impl FnOnce(&mut Workbench) -> Result<T, Refusal> + Send + 'static,
@@ -167,7 +167,7 @@ async fn at<T: Send + 'static>(
     };
     match working.await {
         Ok(done) => done.map_err(|refusal| refused(refusal.to_string())),
-        Err(_) => Err(refused("the workbench has failed: see the server's log".to_owned())),
+        Err(_) => Err(refused("the workbench failed: see the server logs".to_owned())),
     }
 }
 
@@ -181,7 +181,7 @@ struct Seen {
 async fn scene(State(bench): State<Arc<Bench>>, Query(Seen { seen }): Query<Seen>) -> Answer {
     if let Some(seen) = seen {
         let mut changed = bench.changed.subscribe();
-        // Then the page asks again.
+        // After a timeout, the page polls again.
         let _ = timeout(WAIT_MAX, changed.wait_for(|number| *number != seen)).await;
     }
     at(bench, |workbench| Ok(workbench.scene())).await.map(Json)

@@ -1,9 +1,11 @@
-//! What battles by a studio's rules cost here, beside the same battles in Node.
+//! Benchmarks battles with scripted rules against the same battles in Node.
 //!
-//! `cargo bench -p serverv2-rules --bench rounds`, or `-- harbour` for one of the examples. `-- recovery` runs only the rows on
-//! rebuilds and deltas, and `brief` with it rebuilds fewer battles. It needs Node and the packages of `tests/js`.
-//! Processor time is counted. Other work on the machine makes it longer, so both take turns, and the best
-//! one of each counts.
+//! Run `cargo bench -p serverv2-rules --bench rounds`, and add `-- harbour` for a single example. `-- recovery` runs
+//! only the rows on rebuilds and deltas, and `brief` with it rebuilds fewer battles. Requires Node and the packages of
+//! `tests/js`.
+//!
+//! The benchmark measures CPU time. Other load on the host inflates it, so the two sides run alternately and the best
+//! run of each is reported.
 
 #[path = "rounds/recovery.rs"]
 mod recovery;
@@ -20,28 +22,28 @@ use serde_json::value::to_raw_value;
 use serverv2_rules::chance::seed_of;
 use serverv2_rules::{Answer, Bundle, Desk, Fault, Launch, Limits, Moment, Order, Pool, Viewer};
 
-/// Played side by side: with more of them, another interpreter is started in reserve. `rounds.mjs` has the same.
+/// Number of concurrent battles. With more, the pool would start a spare interpreter. Must match `rounds.mjs`.
 const BATTLES: u32 = 24;
-/// How often so many, for some seconds of work.
+/// Each example, with the number of sets of battles that makes a few seconds of work.
 const EXAMPLES: [(&str, u32); 2] = [("harbour", 40), ("showdown", 1)];
 const TURNS: usize = 3;
-/// By this argument this program becomes an interpreter.
+/// Argument that makes this program run as an interpreter.
 const RUNNER: &str = "runner";
 
-/// How the battles went: equal ones were played if this is equal.
+/// Summary of the battles, used to check that both sides played the same ones.
 #[derive(Debug, Default, PartialEq, Deserialize)]
 struct Course {
     choices: u32,
-    /// Of the first player, of the second one, and of nobody.
+    /// Wins of the first player, wins of the second player, and draws.
     wins: [u32; 3],
 }
 
 #[derive(Deserialize)]
 struct Played {
     course: Course,
-    /// Of a processor.
+    /// CPU time.
     seconds: f64,
-    /// Bytes that the process with the rules had at most.
+    /// Peak memory of the process that ran the rules, in bytes.
     memory: u64,
 }
 
@@ -71,17 +73,17 @@ fn main() -> Result<(), Box<dyn Error>> {
         }
         let best = |side: usize| {
             let played = turns.iter().map(|turn| &turn[side]);
-            played.min_by(|a, b| a.seconds.total_cmp(&b.seconds)).expect("there were turns")
+            played.min_by(|a, b| a.seconds.total_cmp(&b.seconds)).expect("there is at least one run")
         };
         let print = |what: &str, of: &dyn Fn(&Played) -> f64| {
             let (ours, node) = (of(best(0)), of(best(1)));
             println!("{:56}{ours:8.0}{node:8.0}{:8.2}", format!("{example}: {what}"), ours / node);
         };
-        // In a round both players choose.
+        // In each round, both players choose.
         let rounds = |it: &Played| f64::from(it.course.choices) / 2.0 / it.seconds;
-        print("rounds in a second of one core", &rounds);
-        print("battles on one core with a round in 10 s", &|it| 10.0 * rounds(it));
-        print("memory of a battle, KiB", &|it| it.memory as f64 / 1024.0 / f64::from(BATTLES));
+        print("rounds per second per core", &rounds);
+        print("battles per core at one round per 10 s", &|it| 10.0 * rounds(it));
+        print("memory per battle, KiB", &|it| it.memory as f64 / 1024.0 / f64::from(BATTLES));
     }
     if asked.is_empty() || asked.iter().any(|it| it == "recovery") {
         recovery::run(if asked.iter().any(|it| it == "brief") { 2 } else { 20 })?;
@@ -120,17 +122,17 @@ fn here(path: &str, sets: u32) -> Result<Played, Box<dyn Error>> {
     for set in 0..sets {
         play(&pool, set, &mut course)?;
     }
-    let memory = pool.memory().ok_or("its memory is not known")?;
+    let memory = pool.memory().ok_or("the pool's memory usage is unknown")?;
     Ok(Played { course, seconds: processor_seconds(&pool)? - began, memory })
 }
 
-/// Of this process and the pool's interpreters.
+/// Returns the CPU time of this process and the pool's interpreters.
 fn processor_seconds(pool: &Pool) -> Result<f64, Box<dyn Error>> {
     let mut seconds = 0.0;
     for id in pool.process_ids().into_iter().chain([std::process::id()]) {
         let stat = std::fs::read_to_string(format!("/proc/{id}/stat"))?;
-        // Behind the name, which may contain anything.
-        let (_, fields) = stat.rsplit_once(')').ok_or("no name")?;
+        // Skip the command name, which may contain any character.
+        let (_, fields) = stat.rsplit_once(')').ok_or("no command name in the stat file")?;
         let ticks = fields.split_whitespace().skip(11).take(2).map(str::parse::<f64>);
         seconds += ticks.sum::<Result<f64, _>>()? / 100.0;
     }
@@ -153,7 +155,7 @@ fn play(pool: &Arc<Pool>, set: u32, course: &mut Course) -> Result<(), Fault> {
     Ok(())
 }
 
-/// A battle whose choices depend on its number alone.
+/// A battle whose choices depend only on its number.
 struct Battle {
     desk: Desk,
     input: u32,
@@ -169,10 +171,10 @@ impl Battle {
             let id = ["a", "b"][seat];
             json!({"id": id, "name": id, "team": teams[(number as usize + seat) % teams.len()]})
         };
-        let players = to_raw_value(&[player(0), player(1)]).expect("it is JSON");
+        let players = to_raw_value(&[player(0), player(1)]).expect("serialises to JSON");
         let seed = [number.to_le_bytes()[0]; 16];
         let mut desk = pool.desk();
-        let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("it is JSON");
+        let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("serialises to JSON");
         let answer = ask(
             &mut desk,
             &seed,
@@ -183,7 +185,7 @@ impl Battle {
         Ok(Self { desk, input: 1, seed, drawn: number, answer })
     }
 
-    /// One choice, and what both players see of it, as the server asks for it.
+    /// Makes one choice and fetches both players' views, as the server does.
     fn step(&mut self) -> Result<(), Fault> {
         let seat = usize::from(self.answer.choices[0].is_empty());
         let choices = &self.answer.choices[seat];

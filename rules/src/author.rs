@@ -1,8 +1,7 @@
-//! What an author does with rules from the command line. Each command writes its transcript to whatever it is given, and
-//! gives back what was found.
+//! Command-line tools for rules authors. Each command writes its output to the given writer and returns its findings.
 //!
-//! [`test()`] plays battles by chance and shortens the first one in which something is wrong. [`replay()`] steps through a
-//! recorded battle. [`check()`] plays recorded battles by new rules. [`create()`] writes a small game to begin with.
+//! [`test()`] plays random battles and shrinks the first one that fails. [`replay()`] steps through a recorded battle.
+//! [`check()`] replays recorded battles with new rules. [`create()`] writes a small starter game.
 
 mod beside;
 mod check;
@@ -31,7 +30,7 @@ pub use story::unloadable;
 pub use template::{CreateError, create};
 pub use wrong::Wrong;
 
-/// Steps of a battle; the server ends one that has more.
+/// Maximum number of steps in a battle. The server ends a battle that exceeds it.
 pub const STEPS_MAX: usize = 5_000;
-/// Bytes of JSON of one choice; clients can't send more.
+/// Maximum size of a choice, in bytes of JSON. Clients cannot send more.
 pub const CHOICE_BYTES_MAX: usize = 1_024;

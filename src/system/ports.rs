@@ -1,21 +1,21 @@
-//! Ports that must be known before anybody listens on them, as nodes must know each other's.
+//! Reserves ports that must be known before a server listens on them, such as the peer ports of nodes.
 //!
-//! A reserved port is bound and never listened on. A server that sets `SO_REUSEADDR`, as ours do,
-//! may bind and listen on it at the side of that; whoever asks for any free port is given another
-//! one; and who connects while no server listens is refused, as on a free port.
+//! A reserved port is bound but never listened on. A server that sets `SO_REUSEADDR`, as ours do, can still bind it and
+//! listen. A request for any free port gets a different one. While no server listens, connections are refused, as on an
+//! unused port.
 
 use std::net::{IpAddr, SocketAddr};
 
 use tokio::net::TcpSocket;
 
-/// A port that is nobody else's for as long as this lives.
+/// A port that stays reserved until this value is dropped.
 pub(crate) struct ReservedPort {
     number: u16,
     _bound: TcpSocket,
 }
 
 impl ReservedPort {
-    /// Any free port of this address.
+    /// Reserves a free port on the IP address.
     pub(crate) fn take(ip: IpAddr) -> std::io::Result<Self> {
         let socket = if ip.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         socket.set_reuseaddr(true)?;
@@ -23,7 +23,7 @@ impl ReservedPort {
         Ok(Self { number: socket.local_addr()?.port(), _bound: socket })
     }
 
-    /// Which.
+    /// Returns the port number.
     pub(crate) fn number(&self) -> u16 {
         self.number
     }

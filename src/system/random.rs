@@ -1,5 +1,5 @@
-//! What the shell may draw and read, since the core may not: ids out of the operating system's
-//! randomness, and the wall clock.
+//! Sources of non-determinism that the deterministic core must not use: random ids from the operating system's RNG, and
+//! the wall clock.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -7,10 +7,10 @@ use rand::TryRngCore as _;
 use rand::rngs::OsRng;
 use serverv2_machine::NanoId;
 
-/// A fresh id; nobody can guess it.
+/// Returns a new, unguessable id.
 pub(crate) fn nano_id() -> NanoId {
     let mut entropy = [0; 32];
-    OsRng.try_fill_bytes(&mut entropy).expect("the operating system gives randomness");
+    OsRng.try_fill_bytes(&mut entropy).expect("the operating system RNG is available");
     NanoId::from_entropy(&entropy)
 }
 
@@ -20,7 +20,7 @@ pub(crate) fn wall_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A number in lower-case base 36, the form of names and session ids that the server makes up.
+/// Formats a number in lower-case base 36, as used in generated names and session ids.
 pub(crate) fn base36(mut number: u64) -> String {
     let mut digits = Vec::new();
     loop {

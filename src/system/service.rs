@@ -1,49 +1,50 @@
-//! What the service manager is told: systemd's `Type=notify` and `WatchdogSec=`. Without one all of this does nothing.
+//! Service manager notifications, for systemd's `Type=notify` and `WatchdogSec=`. Does nothing without a service
+//! manager.
 
 use std::time::Duration;
 
 use sd_notify::NotifyState;
 use tracing::debug;
 
-/// How far the process is.
+/// Lifecycle stage of the process.
 #[derive(Clone, Debug)]
 pub(crate) enum Told {
-    /// It listens, and `/ready` says how far it is. Others may have to be started before it can serve, so whoever waits
-    /// for this one goes on.
+    /// The process is listening, and `/ready` reports its progress. This is reported as ready, because other nodes may
+    /// have to start before this one can serve.
     Listens,
-    /// This node takes players.
+    /// The node with this id accepts players.
     Serves(u64),
-    /// It was asked to end.
+    /// The process is shutting down.
     Stops,
 }
 
-/// Tells it.
+/// Notifies the service manager of the status.
 pub(crate) fn tell(told: &Told) {
     let text;
     let states = match told {
         Told::Listens => {
             watch();
-            vec![NotifyState::Ready, NotifyState::Status("starting: /ready says what it waits for")]
+            vec![NotifyState::Ready, NotifyState::Status("starting up (see /ready)")]
         }
         Told::Serves(node) => {
-            text = format!("node {node} takes players");
+            text = format!("node {node} is accepting players");
             vec![NotifyState::Status(&text)]
         }
         Told::Stops => {
-            vec![NotifyState::Stopping, NotifyState::Status("stopping: clients go elsewhere")]
+            vec![NotifyState::Stopping, NotifyState::Status("stopping: moving clients to other nodes")]
         }
     };
     if let Err(error) = sd_notify::notify(&states) {
-        debug!(%error, "the service manager was not told");
+        debug!(%error, "failed to notify the service manager");
     }
 }
 
-/// Says at intervals that tasks still run, where somebody wants to hear it.
+/// Pings the watchdog periodically, if it is enabled, to show that tasks still run.
 fn watch() {
     let Some(period) = sd_notify::watchdog_enabled() else { return };
     tokio::spawn(async move {
         loop {
-            // An error was told when it began.
+            // Errors were already logged by the first notification.
             let _ = sd_notify::notify(&[NotifyState::Watchdog]);
             tokio::time::sleep(period.max(Duration::from_millis(200)) / 3).await;
         }

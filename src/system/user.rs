@@ -1,6 +1,6 @@
-//! Who uses this program.
+//! Identifies the operating system user.
 
-/// Who gives commands from this shell, for the log.
+/// Returns the name of the user who runs this command, for the logs.
 pub(crate) fn operator() -> String {
     let names = ["SUDO_USER", "USER", "LOGNAME"].iter().filter_map(|name| std::env::var(name).ok());
     let mut plain =

@@ -1,20 +1,20 @@
-//! Text files as people and their programs save them: with a byte order mark, in UTF-16, with the line ends of
-//! Windows. What they say is the same.
+//! Reads text files as editors save them: with or without a byte order mark, in UTF-8 or UTF-16, and with any line
+//! endings.
 
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-/// Reads a file with `\n` at the end of its lines, or says why it can't.
+/// Reads a text file and normalises its line endings to `\n`.
 pub(crate) fn read(path: &Path, bytes_max: u64) -> Result<String, String> {
     decode(&read_bytes(path, bytes_max)?)
 }
 
-/// Reads a file of a bounded size.
+/// Reads a file of at most `bytes_max` bytes.
 pub(crate) fn read_bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String> {
     let file = File::open(path).map_err(|error| error.to_string())?;
     let mut bytes = Vec::new();
-    // One byte more than allowed tells a full file from one that is too large.
+    // Read one extra byte to distinguish a file at the limit from one that exceeds it.
     file.take(bytes_max + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     if bytes.len() as u64 > bytes_max {
         return Err(format!("larger than {bytes_max} bytes"));
@@ -22,43 +22,44 @@ pub(crate) fn read_bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>, String>
     Ok(bytes)
 }
 
-/// What the bytes of a file say, with `\n` at the end of each line.
+/// Decodes a text file, removes its byte order mark and normalises line endings to `\n`.
 pub(crate) fn decode(bytes: &[u8]) -> Result<String, String> {
     as_saved(bytes).map(|text| plain(&text))
 }
 
-/// Certificates and keys as their libraries read them. What is no text is left to them.
+/// Converts a PEM file to the plain UTF-8 that the TLS libraries expect. Bytes that are not text are returned
+/// unchanged.
 pub(crate) fn pem(bytes: &[u8]) -> Vec<u8> {
     decode(bytes).map_or_else(|_| bytes.to_vec(), String::into_bytes)
 }
 
-/// What the bytes of a file say, with its mark and its own line ends.
+/// Decodes a text file, keeping its byte order mark and line endings.
 pub(crate) fn as_saved(bytes: &[u8]) -> Result<String, String> {
     match bytes {
         [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => {
-            Err("it is in UTF-32: save it as UTF-8".into())
+            Err("the file is UTF-32: save it as UTF-8".into())
         }
-        // No text of ours begins with a NUL, or has one behind its first letter.
+        // Without a byte order mark, a NUL in the first two bytes indicates UTF-16.
         [0xFF, 0xFE, ..] | [1..=255, 0, ..] => utf_16(bytes, u16::from_le_bytes),
         [0xFE, 0xFF, ..] | [0, 1..=255, ..] => utf_16(bytes, u16::from_be_bytes),
         _ => utf_8(bytes).map(str::to_owned),
     }
 }
 
-/// A text without its mark, and with `\n` at the end of each line.
+/// Removes the byte order mark and normalises line endings to `\n`.
 pub(crate) fn plain(text: &str) -> String {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     text.replace("\r\n", "\n").replace('\r', "\n")
 }
 
-/// What may be wrong with a line that looks right, as a hint behind the reason: the first character before a comment that
-/// is easily taken for another one. Texts that were copied from a web page or typed with a Chinese keyboard have such.
-/// Letters and digits are never shown: they may be a secret's.
+/// Returns a hint for a parse error on a line that looks correct. The hint names the first character, before any
+/// comment, that is easily mistaken for another. Such characters come from web pages and Chinese input methods. Letters
+/// and digits are never shown, because they may be part of a secret.
 pub(crate) fn lookalike(text: &str, line: usize) -> Option<String> {
     let line = text.lines().nth(line.checked_sub(1)?)?.split('#').next()?;
     let meant = |c: char| match c {
         '\u{200b}'..='\u{200d}' | '\u{2060}' | '\u{feff}' => Some("nothing".to_owned()),
-        _ if c.is_whitespace() && !c.is_ascii() => Some("a blank".to_owned()),
+        _ if c.is_whitespace() && !c.is_ascii() => Some("a space".to_owned()),
         '“' | '”' => Some("`\"`".to_owned()),
         '‘' | '’' => Some("`'`".to_owned()),
         '！'..='～' if !c.is_alphanumeric() => {
@@ -68,7 +69,7 @@ pub(crate) fn lookalike(text: &str, line: usize) -> Option<String> {
     };
     line.chars().find_map(|c| {
         let meant = meant(c)?;
-        Some(format!("is U+{:04X} in that line meant? It only looks like {meant}", u32::from(c)))
+        Some(format!("the line contains U+{:04X}, which looks like {meant}", u32::from(c)))
     })
 }
 
@@ -77,7 +78,7 @@ fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, String> {
     let text = char::decode_utf16(units.iter().copied().map(unit)).collect::<Result<String, _>>();
     text.ok()
         .filter(|_| rest.is_empty())
-        .ok_or_else(|| "it is broken UTF-16: save it as UTF-8".into())
+        .ok_or_else(|| "the file is invalid UTF-16: save it as UTF-8".into())
 }
 
 fn utf_8(bytes: &[u8]) -> Result<&str, String> {
@@ -86,8 +87,8 @@ fn utf_8(bytes: &[u8]) -> Result<&str, String> {
         let line = before.iter().filter(|byte| **byte == b'\n').count() + 1;
         let byte = after.first().copied().unwrap_or_default();
         format!(
-            "line {line} is no UTF-8 (it has the byte {byte:02X}, as in older encodings like Windows-1252 or GBK): \
-             save the file as UTF-8"
+            "line {line} is not valid UTF-8 (it contains the byte {byte:02X}, as in legacy encodings such as \
+             Windows-1252 or GBK): save the file as UTF-8"
         )
     })
 }
@@ -134,11 +135,11 @@ mod tests {
     #[test]
     fn a_character_that_looks_like_another_one_is_named() {
         for (line, said) in [
-            ("port =\u{a0}1", Some("is U+00A0 in that line meant? It only looks like a blank")),
-            ("port =\u{3000}1", Some("is U+3000 in that line meant? It only looks like a blank")),
-            ("po\u{200b}rt = 1", Some("is U+200B in that line meant? It only looks like nothing")),
-            ("name = “Ann”", Some("is U+201C in that line meant? It only looks like `\"`")),
-            ("element：Ｆｉｒｅ", Some("is U+FF1A in that line meant? It only looks like `:`")),
+            ("port =\u{a0}1", Some("the line contains U+00A0, which looks like a space")),
+            ("port =\u{3000}1", Some("the line contains U+3000, which looks like a space")),
+            ("po\u{200b}rt = 1", Some("the line contains U+200B, which looks like nothing")),
+            ("name = “Ann”", Some("the line contains U+201C, which looks like `\"`")),
+            ("element：Ｆｉｒｅ", Some("the line contains U+FF1A, which looks like `:`")),
             ("name = 游戏 ü１ｘ # 名：“x”", None),
         ] {
             let told = lookalike(&format!("：\n{line}\n“"), 2);

@@ -1,18 +1,18 @@
-//! Texts that nobody may read over somebody's shoulder.
+//! A string type that keeps secrets out of logs.
 
 use std::fmt;
 
-/// A text that must not be shown: it prints as `(hidden)` wherever it is logged by mistake.
+/// A secret string. Its `Debug` output is `(hidden)`, so logging it by mistake reveals nothing.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// Wraps a text.
+    /// Wraps a string.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
 
-    /// The text itself, for the one place that computes with it.
+    /// Returns the secret. Call this only where the value is used.
     pub fn reveal(&self) -> &str {
         &self.0
     }

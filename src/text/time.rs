@@ -1,4 +1,4 @@
-//! Moments as text. The only calendar this server needs is the one on its answers.
+//! Timestamp formatting. The server needs calendar dates only in its responses.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -6,23 +6,24 @@ use serverv2_machine::WallTime;
 
 const MS_PER_DAY: u64 = 86_400_000;
 
-/// As in `timestamp` fields: `2025-06-20T08:00:00.000Z`.
+/// Formats a time for `timestamp` fields: `2025-06-20T08:00:00.000Z`.
 pub(crate) fn zulu(time: WallTime) -> String {
     format!("{}Z", date_and_time(time))
 }
 
-/// As the existing database prints it in `createdAt`: `2025-06-20T08:00:00.000+00:00`.
+/// Formats a time as the Node server's database does in `createdAt`: `2025-06-20T08:00:00.000+00:00`.
 pub(crate) fn with_offset(time: WallTime) -> String {
     format!("{}+00:00", date_and_time(time))
 }
 
-/// As the existing database prints it in rows: a fraction has no zeros at its end, and may be missing.
+/// Formats a time as the Node server's database does in rows: the fraction has no trailing zeros and is omitted if
+/// zero.
 pub(crate) fn as_stored(time: WallTime) -> String {
     let text = date_and_time(time);
     format!("{}+00:00", text.trim_end_matches('0').trim_end_matches('.'))
 }
 
-/// A moment of this machine's clock; one before 1970 counts as 1970.
+/// Converts a system time to wall time. Times before 1970 are clamped to the epoch.
 pub(crate) fn wall(time: SystemTime) -> WallTime {
     let ms = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     WallTime(u64::try_from(ms).unwrap_or(u64::MAX))
@@ -35,8 +36,8 @@ fn date_and_time(WallTime(ms): WallTime) -> String {
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{milli:03}")
 }
 
-/// Gregorian date of a day counted from 1970-01-01. Years are taken to begin in March, so that the
-/// leap day comes last and months have a fixed pattern of lengths.
+/// Returns the Gregorian date for a number of days since 1970-01-01. The calculation starts years in March, so that the
+/// leap day comes last and month lengths follow a fixed pattern.
 fn date(day_of_epoch: u64) -> (u64, u64, u64) {
     const DAYS_PER_ERA: u64 = 146_097;
     const DAYS_BEFORE_EPOCH: u64 = 719_468;
@@ -75,7 +76,7 @@ mod tests {
         ] {
             assert_eq!(as_stored(WallTime(ms)), text);
         }
-        // No moment breaks it.
+        // The largest value does not panic.
         assert!(zulu(WallTime(u64::MAX)).ends_with('Z'));
     }
 }

@@ -1,4 +1,4 @@
-//! One message to a collector: HTTP, over TLS where the address says so.
+//! HTTP client for an OTLP collector. Uses TLS for `https` URLs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,15 +15,15 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
-/// Time for one message.
+/// Timeout for an export request.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Largest answer that is read, bytes.
+/// Maximum size of a response body, in bytes.
 const ANSWER_BYTES_MAX: usize = 64 * 1024;
 
-/// Where spans go.
+/// An OTLP collector endpoint.
 #[derive(Clone, Debug)]
 pub(super) struct Collector {
-    /// With its path.
+    /// The full URL, including the path.
     pub(super) address: Uri,
     pub(super) headers: Vec<(HeaderName, HeaderValue)>,
 }
@@ -31,17 +31,17 @@ pub(super) struct Collector {
 type Failure = Box<dyn std::error::Error + Send + Sync>;
 
 impl Collector {
-    /// The address without what may be a secret.
+    /// Returns the URL without its credentials and query, which may be secret.
     pub(super) fn shown(&self) -> String {
         let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
         let host = authority.rsplit('@').next().unwrap_or_default();
         format!("{}://{host}{}", self.address.scheme_str().unwrap_or_default(), self.address.path())
     }
 
-    /// Sends a message; the error is for people.
+    /// Sends an export request. The error is a human-readable message.
     pub(super) async fn send(&self, message: String) -> Result<(), String> {
         let sent = tokio::time::timeout(PATIENCE, self.exchange(message)).await;
-        let sent = sent.map_err(|_| format!("no answer within {} s", PATIENCE.as_secs()))?;
+        let sent = sent.map_err(|_| format!("no response within {} s", PATIENCE.as_secs()))?;
         sent.map_err(|error| error.to_string())
     }
 
@@ -63,7 +63,7 @@ impl Collector {
         S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
     {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-        // How it ends, the answer tells.
+        // Connection errors surface through the response.
         let connection = tokio::spawn(async move { drop(connection.await) });
         let path = self.address.path_and_query().map_or("/", |it| it.as_str());
         let authority = self.address.authority().map(|it| it.as_str()).unwrap_or_default();
@@ -81,11 +81,11 @@ impl Collector {
             return Ok(());
         }
         let said = String::from_utf8_lossy(&said.to_bytes()).chars().take(200).collect::<String>();
-        Err(format!("it answers {status}: {said}").into())
+        Err(format!("the collector responded with {status}: {said}").into())
     }
 }
 
-/// Believes whom this machine believes, and the usual authorities.
+/// Builds a TLS connector that trusts the system's root certificates and the bundled public ones.
 fn connector() -> Result<TlsConnector, Failure> {
     let mut roots = RootCertStore::from_iter(webpki_roots::TLS_SERVER_ROOTS.iter().cloned());
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);

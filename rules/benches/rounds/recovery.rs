@@ -1,4 +1,5 @@
-//! What rebuilding a Showdown battle and deltas on its messages cost, beside Node. `recovery.mjs` picks the battle.
+//! Benchmarks rebuilding a Showdown battle, and computing deltas for its messages, against Node. `recovery.mjs` picks
+//! the battle.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -14,7 +15,7 @@ use serverv2_rules::{Desk, Fault, Moment, Order, Pool, Viewer};
 
 use super::{ask, load_pool, run_node};
 
-/// `recovery.mjs` has the same three.
+/// These three constants must match `recovery.mjs`.
 const TURNS: u32 = 40;
 const REPORTED_TURNS: u32 = 20;
 const RUNS: usize = 3;
@@ -93,12 +94,12 @@ fn best(mut measure: impl FnMut() -> Result<Duration, Fault>) -> Result<Duration
 
 impl InNode {
     fn seed(&self) -> [u8; 16] {
-        u128::from_str_radix(&self.battle.seed, 16).expect("it is hexadecimal").to_be_bytes()
+        u128::from_str_radix(&self.battle.seed, 16).expect("the seed is hexadecimal").to_be_bytes()
     }
 
     fn play(&self, pool: &Arc<Pool>, views: &[Viewer], turns: u32) -> Result<Desk, Fault> {
         let (mut desk, seed) = (pool.desk(), self.seed());
-        let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("it is JSON");
+        let rule_set = to_raw_value(&pool.rule_sets()[0]).expect("serialises to JSON");
         ask(
             &mut desk,
             &seed,
@@ -129,7 +130,7 @@ fn longest_wait(
     let mut lost =
         (0..rebuilt).map(|_| node.play(pool, &[], TURNS)).collect::<Result<Vec<_>, _>>()?;
     for id in pool.process_ids() {
-        kill_process(Pid::from_raw(id.try_into()?).ok_or("no process")?, Signal::KILL)?;
+        kill_process(Pid::from_raw(id.try_into()?).ok_or("invalid process id")?, Signal::KILL)?;
     }
     while !live.is_cold() {
         thread::yield_now();

@@ -1,14 +1,14 @@
-//! C's mathematical functions, by the names that C code links to. The interpreter of rules calls them, also for `**`,
-//! and battles must come out the same on every node. Each C library rounds some of them in its own way, and picks
-//! another one by the processor; these are the same Rust code everywhere.
+//! Deterministic replacements for the C maths functions, exported under their C symbol names. The rules interpreter
+//! calls them, including for `**`, and battles must have the same result on every node. C libraries round some of these
+//! functions differently, and select implementations by CPU. These are the same Rust code everywhere.
 //!
-//! What gives exact results on every machine anyway (`sqrt`, `floor`, `fmod` and their kin) is left to the system.
+//! Functions that are exact on every platform (`sqrt`, `floor`, `fmod` and similar) are left to the system library.
 
 macro_rules! by_name {
     ($($name:ident($($argument:ident),+);)+) => {
         $(
-            /// As in C.
-            // SAFETY: name, arguments and result are those of the C function that this one stands for.
+            /// Equivalent of the C function of the same name.
+            // SAFETY: the name and signature match the C function that this one replaces.
             #[unsafe(no_mangle)]
             pub extern "C" fn $name($($argument: f64),+) -> f64 {
                 libm::$name($($argument),+)

@@ -1,5 +1,5 @@
-//! Whether a battle comes out the same beside others, as it must on a server: many share one interpreter, and each node
-//! has other ones there.
+//! Checks that a battle's result does not depend on other battles. On a server, many battles share one interpreter, and
+//! each node runs a different set of them.
 
 use std::sync::Arc;
 
@@ -17,13 +17,14 @@ use crate::pool::Pool;
 use crate::record::Record;
 use crate::table::{Refused, Table};
 
-/// Columns of a value that differs.
+/// Maximum width of a differing value, in columns.
 const WIDTH: usize = 70;
 
-/// Plays a battle twice: `alone`, and where others are played between its steps. `None`: it is the same, as far as both go.
+/// Plays a battle twice: on `alone`, and on `shared` with other battles interleaved between its steps. Returns `None`
+/// if the two runs match for as long as both continue.
 pub(super) fn unsteady(alone: &Arc<Pool>, shared: &Arc<Pool>, record: &Record) -> Option<Failed> {
     let mut others = Others::new(shared, record);
-    // One was there before, one begins when this battle has begun, and that one goes on between its steps.
+    // One other battle runs before this one starts. A second starts after it and advances between its steps.
     others.go_on();
     others.go_on();
     let opening = Record { steps: Vec::new(), ..record.clone() };
@@ -44,7 +45,7 @@ pub(super) fn unsteady(alone: &Arc<Pool>, shared: &Arc<Pool>, record: &Record) -
         let so_far = || Record { steps: record.steps[..=place].to_vec(), ..record.clone() };
         let wrong = match &taken {
             [Ok(()), Ok(())] => differs(alone.last(), beside.last()),
-            // It was offered when the battle was played: only what is left out before it can have changed that.
+            // The step was legal when it was recorded, so only the removal of an earlier step can have made it illegal.
             [Err(Refused::NotOffered { .. }), Err(Refused::NotOffered { .. })] => None,
             _ => {
                 let faults =
@@ -63,16 +64,16 @@ pub(super) fn unsteady(alone: &Arc<Pool>, shared: &Arc<Pool>, record: &Record) -
 }
 
 fn fault_differs([alone, beside]: [Option<String>; 2]) -> Option<Wrong> {
-    let said = |fault: Option<String>| fault.unwrap_or_else(|| "goes on".into());
+    let said = |fault: Option<String>| fault.unwrap_or_else(|| "no error".into());
     let is_other = alone != beside;
     is_other.then(|| Wrong::Unsteady {
-        place: "what comes of it".into(),
+        place: "the result".into(),
         alone: said(alone),
         beside: said(beside),
     })
 }
 
-/// The first place in which two answers differ.
+/// Returns the first difference between two replies.
 fn differs(alone: &Answer, beside: &Answer) -> Option<Wrong> {
     let parsed = |text: &str| serde_json::from_str::<Json>(text).unwrap_or_default();
     let state = |answer: &Answer| answer.state.as_ref().map_or("", |state| state.get()).to_owned();
@@ -87,7 +88,7 @@ fn differs(alone: &Answer, beside: &Answer) -> Option<Wrong> {
     Some(Wrong::Unsteady { place, alone, beside })
 }
 
-/// The parts of an answer that reach clients.
+/// Returns the parts of a reply that reach clients.
 pub(super) fn visible(answer: &Answer) -> Json {
     let choices = answer.choices.each_ref().map(|offers| {
         offers
@@ -103,7 +104,7 @@ pub(super) fn visible(answer: &Answer) -> Json {
     })
 }
 
-/// The path at which two values first differ, and what each has there.
+/// Returns the path at which two values first differ, and the value of each at that path.
 pub(super) fn first_difference(one: &Json, other: &Json) -> Option<(String, String, String)> {
     let change = changes(one, other).into_iter().next()?;
     let shown =
@@ -111,7 +112,7 @@ pub(super) fn first_difference(one: &Json, other: &Json) -> Option<(String, Stri
     Some((change.path, shown(change.before), shown(change.after)))
 }
 
-/// Other battles of the same interpreter. Whatever is wrong with them does not matter here.
+/// Background battles in the same interpreter. Their errors are ignored.
 struct Others {
     pool: Arc<Pool>,
     seed: u64,
@@ -133,7 +134,7 @@ impl Others {
         }
     }
 
-    /// Takes one step, or begins another battle.
+    /// Plays one step, or starts another battle.
     fn go_on(&mut self) {
         if let Some(table) = &mut self.table {
             let step = self.whims.step(table).filter(|_| table.end().is_none());
@@ -150,10 +151,10 @@ impl Others {
     }
 }
 
-/// Lines that are named.
+/// Maximum number of suspect lines to report.
 const OUTSIDE_MAX: usize = 5;
 
-/// Lines with which the author may keep something outside the state, each with its file and number.
+/// Returns the source lines that may keep data outside the battle state, each with its file and line number.
 pub(super) fn kept_outside(bundle: &Bundle) -> Vec<(String, String)> {
     let keeps = |line: &str| {
         let line = line.strip_prefix("export ").unwrap_or(line);

@@ -1,4 +1,4 @@
-//! `serverv2 rules check`: plays recorded battles by new rules, and says for each what becomes of it.
+//! `serverv2 rules check`: replays recorded battles with new rules and reports a verdict for each.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -18,65 +18,65 @@ use super::wrong::Wrong;
 use crate::pool::Pool;
 use crate::record::{Deed, Played};
 
-/// Columns of a file's name.
+/// Maximum width of a file name, in columns.
 const NAME_MAX: usize = 40;
-/// What verdicts are called, and columns of the longest one.
+/// Verdict labels, followed by the width of the longest one.
 const NAMES: [&str; 8] =
     ["same", "plays", "mended", "other messages", "other end", "stops", "fails", "no battle"];
 const VERDICT: usize = 14;
 
-/// Which battles are played again.
+/// Options for [`check`].
 #[derive(Clone, Debug)]
 pub struct Check {
-    /// One file, or a folder with files whose names end in `.json`.
+    /// A file, or a directory of `.json` files.
     pub against: PathBuf,
-    /// Whether the terminal shows colours.
+    /// Whether to use terminal colours.
     pub colours: bool,
 }
 
-/// What becomes of a recorded battle.
+/// Result of replaying a recorded battle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
-    /// The same messages and the same end.
+    /// The messages and the outcome are unchanged.
     Same,
-    /// It comes to its end. The file does not say what came of it before.
+    /// The battle plays to its end. The file has no recorded outcome to compare with.
     Plays,
-    /// Something was wrong with it, and is not any more.
+    /// The battle failed when it was recorded, and now passes.
     Mended,
-    /// The same end, but players are told something else.
+    /// The outcome is the same, but players receive different messages.
     OtherMessages {
-        /// At which step first; 0 is the start.
+        /// The first step that differs. 0 is the start.
         step: usize,
-        /// What.
+        /// Description of the difference.
         what: String,
     },
-    /// Another end.
+    /// The outcome is different.
     OtherEnd {
-        /// How it ended.
+        /// The recorded outcome.
         before: String,
-        /// How it ends now.
+        /// The new outcome.
         now: String,
     },
-    /// What was done then can't be done any more.
+    /// A recorded action is no longer legal.
     Stops {
-        /// At which step.
+        /// The step of the action.
         step: usize,
-        /// What was done.
+        /// Description of the action.
         what: String,
     },
-    /// Something is wrong with it.
+    /// The battle fails.
     Fails {
-        /// At which step; 0 is the start.
+        /// The failing step. 0 is the start.
         step: usize,
-        /// What.
+        /// The problem that was found.
         wrong: Wrong,
     },
-    /// The file is no recorded battle, for this reason.
+    /// The file is not a recorded battle. Contains the reason.
     Unreadable(String),
 }
 
 impl Verdict {
-    /// Its place in [`NAMES`].
+    /// Returns the verdict's index in [`NAMES`].
     fn place(&self) -> usize {
         match self {
             Self::Same => 0,
@@ -93,8 +93,8 @@ impl Verdict {
     fn more(&self, pool: &Pool) -> String {
         match self {
             Self::Same => String::new(),
-            Self::Plays => "to its end; the file does not say how it ended before".into(),
-            Self::Mended => "it failed when it was recorded, and does not now".into(),
+            Self::Plays => "to its end; the file has no recorded outcome".into(),
+            Self::Mended => "failed when it was recorded, passes now".into(),
             Self::OtherMessages { step, what } => format!("step {step}: {what}"),
             Self::OtherEnd { before, now } => format!("{before} → {now}"),
             Self::Stops { step, what } => format!("step {step} is not offered: {what}"),
@@ -110,7 +110,7 @@ impl Verdict {
     }
 }
 
-/// How many battles had which verdict.
+/// Number of battles in each group of verdicts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Checked {
     /// [`Verdict::Same`], [`Verdict::Plays`] and [`Verdict::Mended`].
@@ -123,10 +123,10 @@ pub struct Checked {
     pub unreadable: u64,
 }
 
-/// Plays all battles there, and tells each verdict as soon as it is known.
+/// Replays all the battles and prints each verdict as soon as it is known.
 ///
-/// A battle that comes from a server does not say what came of it. `before` are the rules by which it was played, if they
-/// are at hand: then it is played by them first.
+/// A battle exported from a server has no recorded outcome. If `before` holds the rules that it was played with, it is
+/// first replayed with those to obtain one.
 pub fn check(
     pool: &Arc<Pool>,
     before: Option<&Arc<Pool>>,
@@ -138,7 +138,7 @@ pub fn check(
     let files = files(&options.against)?;
     let bundle = pool.bundle();
     let title = paint.bold(&format!("{} {}", bundle.id, bundle.version));
-    writeln!(out, "{title} plays the battles of {} again\n", several(files.len() as u64, "file"))?;
+    writeln!(out, "{title}: replaying the battles in {}\n", several(files.len() as u64, "file"))?;
     let name = |file: &Path| plain(&file.file_name().unwrap_or_default().to_string_lossy());
     let widest =
         files.iter().map(|file| name(file).width()).max().unwrap_or_default().min(NAME_MAX);
@@ -172,7 +172,7 @@ pub fn check(
     Ok(checked)
 }
 
-/// The battle with what came of it, if these rules know.
+/// Fills in a missing outcome by replaying the battle, if `before` holds the rules that it was played with.
 fn known(before: Option<&Arc<Pool>>, recorded: Recorded) -> Recorded {
     let are_its_own =
         |pool: &&Arc<Pool>| Played::from(&**pool.bundle()).digest == recorded.record.rules.digest;
@@ -184,7 +184,7 @@ fn known(before: Option<&Arc<Pool>>, recorded: Recorded) -> Recorded {
     }
 }
 
-/// The file itself, or those in the folder, by name.
+/// Returns the file itself, or the `.json` files in the directory, sorted by name.
 fn files(against: &Path) -> io::Result<Vec<PathBuf>> {
     let named =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", against.display()));
@@ -200,14 +200,14 @@ fn files(against: &Path) -> io::Result<Vec<PathBuf>> {
         }
     }
     if files.is_empty() {
-        let nothing = format!("{} has no files that end in .json", against.display());
+        let nothing = format!("{} contains no .json files", against.display());
         return Err(io::Error::new(io::ErrorKind::NotFound, nothing));
     }
     files.sort();
     Ok(files)
 }
 
-/// What becomes of a recorded battle by these rules.
+/// Replays a recorded battle with these rules and returns the verdict.
 pub(super) fn judge(pool: &Arc<Pool>, recorded: &Recorded) -> Verdict {
     let Recorded { record, outcome } = recorded;
     let fails = |step, wrong| Verdict::Fails { step, wrong };
@@ -224,7 +224,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &Recorded) -> Verdict {
     let leaver = record.steps.last().filter(|step| matches!(step.deed, Deed::Leave(_)));
     let before = || match outcome {
         Some(outcome) => ended(outcome.end.as_ref(), leaver.map(|step| step.seat)),
-        None => "it went on".into(),
+        None => "unfinished".into(),
     };
     for (place, step) in record.steps.iter().enumerate() {
         match battle.take(step.clone()) {
@@ -252,7 +252,7 @@ pub(super) fn judge(pool: &Arc<Pool>, recorded: &Recorded) -> Verdict {
     different.unwrap_or(Verdict::Same)
 }
 
-/// The first difference between what was told and what is told.
+/// Describes the first difference between the recorded and the new messages.
 fn other_messages(before: &[Heard], now: &[Heard]) -> Option<String> {
     let place =
         (0..before.len().max(now.len())).find(|place| before.get(*place) != now.get(*place))?;
@@ -266,7 +266,7 @@ fn other_messages(before: &[Heard], now: &[Heard]) -> Option<String> {
             let named = |heard: &Heard| json!({ heard.kind.as_str(): heard.data });
             match changes(&named(before), &named(now)).first() {
                 Some(change) => change.shown(WIDTH),
-                None => format!("{} is for somebody else", plain(&now.kind)),
+                None => format!("{} has a different recipient", plain(&now.kind)),
             }
         }
         (Some(before), None) => format!("− {}", shown(before)),

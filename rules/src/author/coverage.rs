@@ -1,4 +1,4 @@
-//! What a test has not exercised, so that a pass is not taken for more than it is.
+//! Reports what a test run did not exercise, so that a pass is not overrated.
 
 use super::matchups::Matchups;
 use super::play::gives_up;
@@ -6,9 +6,9 @@ use super::screen::{count, several};
 use crate::call::About;
 use crate::record::{Deed, Step};
 
-/// Fewer battles than this are reported as little coverage.
+/// A run with fewer battles than this is reported as low coverage.
 const BATTLES_ENOUGH: u64 = 100;
-/// Gaps that are listed.
+/// Maximum number of gaps to list.
 const GAPS_MAX: usize = 10;
 
 /// Counts what the finished battles contained.
@@ -32,12 +32,12 @@ impl Coverage {
         self.given_up += u64::from(has_left || has_given_up);
     }
 
-    /// One line for each gap; none if the test was thorough.
+    /// Returns one line for each coverage gap. Empty if there are none.
     pub(super) fn gaps(&self, about: &About, matchups: &Matchups) -> Vec<String> {
         let mut gaps = Vec::new();
         if self.battles < BATTLES_ENOUGH {
             let battles = several(self.battles, "battle");
-            gaps.push(format!("only {battles}: ask for more with --battles or --seconds"));
+            gaps.push(format!("only {battles}: run more with --battles or --seconds"));
         }
         let (played, all) = matchups.covered(self.battles);
         if played < all {

@@ -1,7 +1,7 @@
-//! One stream with its queue, and the thread that writes it.
+//! A non-blocking output stream: a bounded queue and the thread that writes it.
 //!
-//! The queue has at most [`BYTES_MAX`]; what does not fit is dropped, and so is what can't be written. Both are counted,
-//! and told in one line as soon as lines are written again, also if there is nothing else to say by then.
+//! The queue holds at most [`BYTES_MAX`]. Lines that do not fit or cannot be written are dropped and counted. The count
+//! is reported in one line as soon as writing works again, even if there is no other output by then.
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -13,45 +13,46 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
-/// Bytes that wait to be written: some five thousand lines.
+/// Queue capacity in bytes: about 5,000 lines.
 const BYTES_MAX: usize = 1024 * 1024;
-/// What an entry of the queue costs beside its text.
+/// Overhead of a queue entry, in addition to its text.
 const ENTRY_BYTES: usize = 32;
-/// Of lines that are only passed on, fewer wait: they are in a pipe already.
+/// Lower queue limit for forwarded lines, which are already buffered in a pipe.
 const PASSED_ON_BYTES_MAX: usize = 64 * 1024;
-/// Pause before writing is tried again, to a pipe that takes nothing now.
+/// Delay before retrying a write to a full pipe.
 const FULL_PAUSE: Duration = Duration::from_millis(5);
-/// Pause before writing is tried again after it failed, if there is nothing new to write.
+/// Delay before retrying after a failed write, if there is nothing new to write.
 const FAILED_PAUSE: Duration = Duration::from_secs(1);
-/// Losses are told at most this often, however often lines come through in between.
+/// Minimum interval between reports of dropped lines, even if writes succeed in between.
 const TELL_PERIOD: Duration = Duration::from_secs(10);
 
-/// How losses are told: with how many lines, and why they were lost.
+/// Callback that reports dropped lines, given their count and the reason.
 type Tell = fn(u64, &str);
 static TELL: OnceLock<Tell> = OnceLock::new();
 
-/// Says how a line about lost lines is made: what `tell` writes is that line. Without it, none is.
+/// Sets the callback that reports dropped lines. Whatever `tell` writes becomes the report. Without a callback, there
+/// is no report.
 pub(crate) fn tell_losses_by(tell: Tell) {
-    // A second call would say the same.
+    // A second call would set the same callback.
     let _ = TELL.set(tell);
 }
 
 thread_local! {
-    /// What the writing thread itself has to say does not go through its queue.
+    /// Captures the writer thread's own output, which bypasses the queue.
     static TOLD: RefCell<Option<Vec<u8>>> = const { RefCell::new(None) };
 }
 
-/// Nobody reads any more.
+/// Error returned when the reader has closed the stream.
 #[derive(Debug)]
 pub(crate) struct Gone;
 
-/// A stream; clones write to the same one.
+/// Handle to an output stream. Clones write to the same stream.
 #[derive(Clone)]
 pub(super) struct Outlet(Arc<Shared>);
 
 struct Shared {
     queue: Mutex<Queue>,
-    /// Lines came, or all are written.
+    /// Notified when lines are queued and when the queue has drained.
     changed: Condvar,
     dropped: AtomicU64,
 }
@@ -60,14 +61,14 @@ struct Shared {
 struct Queue {
     lines: VecDeque<Vec<u8>>,
     bytes: usize,
-    /// Since when the thread has been busy with what it took.
+    /// Start time of the write in progress.
     writing: Option<Instant>,
-    /// Why the last line could not be written.
+    /// Error of the last write, if it failed.
     failed: Option<Failure>,
-    /// Lines that were dropped and not told of yet, and why the last one was.
+    /// Number of dropped lines not yet reported. `reason` is why the last one was dropped.
     untold: u64,
     reason: String,
-    /// When losses were told last.
+    /// Time of the last report of dropped lines.
     told: Option<Instant>,
     keeps_what_fails: bool,
     is_given_up: bool,
@@ -80,14 +81,14 @@ struct Failure {
     text: String,
 }
 
-/// What the thread does next.
+/// The writer thread's next action.
 enum Next {
     Line(Vec<u8>),
     Tell(u64, String),
 }
 
 impl Outlet {
-    /// Writes to this file, if it could be opened.
+    /// Creates a stream that writes to `file`. With `None`, all lines are dropped.
     pub(super) fn new(file: Option<File>, thread: &str) -> Self {
         let shared = Arc::new(Shared {
             queue: Mutex::default(),
@@ -100,13 +101,13 @@ impl Outlet {
             std::thread::Builder::new().name(thread.to_owned()).spawn(write).is_ok()
         });
         if !started {
-            // Nothing fits any more: each line is dropped, and nobody waits.
+            // Mark the queue as full, so that every line is dropped and no caller waits.
             shared.queue.lock().bytes = BYTES_MAX;
         }
         Self(shared)
     }
 
-    /// Puts some whole lines into the queue, or drops them.
+    /// Queues one or more complete lines, or drops them if the queue is full.
     pub(super) fn push(&self, text: Vec<u8>) {
         let own = TOLD.with_borrow_mut(|told| told.as_mut().map(|told| told.extend(&text)));
         if own.is_some() {
@@ -114,9 +115,9 @@ impl Outlet {
         }
         let mut queue = self.0.queue.lock();
         let size = text.len() + ENTRY_BYTES;
-        // One that is larger than all that fits is written all the same, if nothing else waits.
+        // An entry larger than the capacity is still accepted if the queue is empty.
         if queue.bytes > 0 && queue.bytes + size > BYTES_MAX {
-            self.0.lose(&mut queue, "they were not taken in time");
+            self.0.lose(&mut queue, "the reader was too slow");
             return;
         }
         queue.bytes += size;
@@ -124,7 +125,7 @@ impl Outlet {
         self.0.changed.notify_all();
     }
 
-    /// Whether a line that is only passed on may be pushed.
+    /// Returns whether the queue has room for a forwarded line.
     pub(super) fn has_room_to_pass_on(&self) -> Result<bool, Gone> {
         let queue = self.0.queue.lock();
         match &queue.failed {
@@ -133,7 +134,7 @@ impl Outlet {
         }
     }
 
-    /// Lines that can't be written wait until they can, unless nobody reads any more.
+    /// Retries failed writes instead of dropping the lines, unless the reader has closed the stream.
     pub(super) fn keep_what_fails(&self) {
         self.0.queue.lock().keeps_what_fails = true;
     }
@@ -146,23 +147,23 @@ impl Outlet {
         self.0.dropped.load(Ordering::Relaxed)
     }
 
-    /// Whether nothing waits to be written.
+    /// Returns whether all queued lines have been written.
     pub(super) fn is_written(&self) -> bool {
         self.0.queue.lock().is_written()
     }
 
-    /// Whether a write has lasted for so long already.
+    /// Returns whether the current write has been blocked for at least `patience`.
     pub(super) fn hangs(&self, patience: Duration) -> bool {
         self.0.queue.lock().writing.is_some_and(|since| since.elapsed() >= patience)
     }
 
-    /// Lets nobody wait any more.
+    /// Releases all current and future waiters.
     pub(super) fn give_up(&self) {
         self.0.queue.lock().is_given_up = true;
         self.0.changed.notify_all();
     }
 
-    /// Waits until nothing waits to be written, at most until then.
+    /// Waits until the queue has drained, or until the deadline.
     pub(super) fn wait(&self, until: Option<Instant>) {
         let mut queue = self.0.queue.lock();
         while !(queue.is_written() || queue.is_given_up) {
@@ -174,7 +175,7 @@ impl Outlet {
         }
     }
 
-    /// Why the last write failed, unless its reader went away.
+    /// Returns the error of the last write, unless it was a broken pipe.
     pub(super) fn failure(&self) -> Option<io::Error> {
         let failed = self.0.queue.lock().failed.clone()?;
         (failed.kind != ErrorKind::BrokenPipe).then(|| io::Error::new(failed.kind, failed.text))
@@ -186,7 +187,8 @@ impl Queue {
         self.lines.is_empty() && self.writing.is_none()
     }
 
-    /// How long losses wait to be told, if there are some: not too often, and not at once after a failure.
+    /// Returns the delay until dropped lines are reported, if there are any. Reports are rate-limited, and delayed
+    /// after a failed write.
     fn tells_in(&self) -> Option<Duration> {
         if self.untold == 0 || TELL.get().is_none() {
             return None;
@@ -227,7 +229,7 @@ impl Shared {
                             queue.untold -= count;
                             (queue.told, queue.failed) = (Some(Instant::now()), None);
                         }
-                        // It is tried again.
+                        // The report is retried later.
                         Err(error) => queue.fail(&error),
                     }
                 }
@@ -235,7 +237,7 @@ impl Shared {
         }
     }
 
-    /// Waits for something to do.
+    /// Blocks until there is something to write.
     fn next(&self) -> Next {
         let mut queue = self.queue.lock();
         queue.writing = None;
@@ -276,7 +278,7 @@ impl Shared {
     }
 }
 
-/// The line about losses, as whoever logs writes it; empty if he doesn't.
+/// Returns the report of dropped lines as the logger formats it. Empty if the logger writes nothing.
 fn told(count: u64, reason: &str) -> Vec<u8> {
     TOLD.set(Some(Vec::new()));
     if let Some(tell) = TELL.get() {
@@ -285,10 +287,10 @@ fn told(count: u64, reason: &str) -> Vec<u8> {
     TOLD.take().unwrap_or_default()
 }
 
-/// A file to which whole lines are written.
+/// Writes complete lines to a file.
 struct Lines {
     file: File,
-    /// Only a part of the last one came through.
+    /// Whether the last line was only partially written.
     is_torn: bool,
 }
 
@@ -308,7 +310,7 @@ impl Lines {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(written) => rest = &rest[written..],
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                // Whoever shares this pipe with us has made it one that never blocks.
+                // Another process that shares this pipe has made it non-blocking.
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     std::thread::sleep(FULL_PAUSE);
                 }

@@ -1,4 +1,4 @@
-//! Readers as they are: slow, hanging, gone, back again.
+//! Tests with readers that are slow, stall, close the stream or reopen it.
 
 use std::fs::OpenOptions;
 use std::io::{BufRead, BufReader, Read};
@@ -25,7 +25,7 @@ fn line(number: usize) -> Vec<u8> {
 }
 
 fn number(line: &str) -> usize {
-    assert_eq!(line.len(), 999, "a line is whole: {line}");
+    assert_eq!(line.len(), 999, "incomplete line: {line}");
     line.parse().unwrap()
 }
 
@@ -39,13 +39,13 @@ fn a_reader_that_hangs_costs_lines_that_are_counted_and_told() {
     let lost = outlet.dropped();
     assert!(lost > 500, "{lost} were dropped");
     outlet.wait(Some(Instant::now() + Duration::from_millis(20)));
-    assert!(!outlet.is_written(), "a wait has its end");
+    assert!(!outlet.is_written(), "the wait should time out");
 
     let mut lines = BufReader::new(reader).lines().map(Result::unwrap);
     for next in 0.. {
         let line = lines.next().unwrap();
         if line.contains("lost") {
-            assert_eq!(line, format!("{lost} lost: they were not taken in time"));
+            assert_eq!(line, format!("{lost} lost: the reader was too slow"));
             break;
         }
         assert_eq!(number(&line), next, "in order");
@@ -84,7 +84,7 @@ fn losses_are_told_to_the_next_reader_though_nothing_else_is_written() {
     let path = folder.path().join("log");
     mknodat(CWD, &path, FileType::Fifo, Mode::RUSR | Mode::WUSR, 0).unwrap();
     let read = || {
-        // Opening one end waits for the other one, but not for this.
+        // Opening one end of a FIFO blocks until the other is open. Opening it read-write does not.
         let both = OpenOptions::new().read(true).write(true).open(&path).unwrap();
         (File::open(&path).unwrap(), both)
     };
@@ -94,7 +94,7 @@ fn losses_are_told_to_the_next_reader_though_nothing_else_is_written() {
     drop(reader);
     outlet.push(line(1));
     outlet.wait(None);
-    assert!(outlet.failure().is_none(), "who goes away wants no more");
+    assert!(outlet.failure().is_none(), "a broken pipe is not a failure");
     assert!(matches!(outlet.has_room_to_pass_on(), Err(Gone)));
 
     let (reader, both) = read();
