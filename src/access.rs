@@ -1,9 +1,9 @@
-//! Who may act as whom: whether a token counts now, by all that the cluster knows.
+//! Access token validation, including revocation checks against the cluster state.
 //!
-//! The machine decides about families of tokens and revokes them; it never sees a token, only ids. A token counts if
-//! its signature and its expiry are good, if its family is not revoked, and if this node is sure to know of every
-//! revocation. One that lags behind the cluster holds the question back for as long as an election may take, and then answers
-//! that it can't say.
+//! The state machine tracks and revokes token families. It only sees token ids, never the tokens. A token is valid if
+//! its signature is correct, it has not expired, its family is not revoked, and this node's state is fresh enough to
+//! include every revocation. A node that lags behind the cluster waits for as long as an election may take, then
+//! reports that it cannot validate the token.
 
 use serverv2_machine::{RevokeToken, TokenId};
 use serverv2_raft::{Cluster, SURE_FOR, seldom};
@@ -12,25 +12,26 @@ use crate::auth::{Claims, TokenKeys};
 use crate::redis::blacklist::Blacklist;
 use crate::system::random;
 
-/// Why a token is not accepted.
+/// Reason for rejecting a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Refused {
-    /// Not one of ours, or expired.
+    /// The token was not issued by this server, or has expired.
     Invalid,
-    /// Its family is revoked.
+    /// The token's family is revoked.
     Revoked,
-    /// It may be revoked and this node not know it.
+    /// This node's state is stale, so it may have missed a revocation.
     Unsure,
 }
 
-/// What an access token says, if it counts.
+/// Validates an access token and returns its claims.
 fn accept(keys: &TokenKeys, cluster: &Cluster, text: &str) -> Result<Claims, Refused> {
     let claims = keys.access(text, random::wall_ms()).map_err(|_| Refused::Invalid)?;
     still_counts(cluster, claims.token)?;
     Ok(claims)
 }
 
-/// The same, where other services may have revoked it, and after a node in doubt has had a moment to be sure again.
+/// Like `accept`, but also checks the blacklist shared with other services. If this node's state is stale, waits
+/// briefly for it to become fresh and retries once.
 pub(crate) async fn accept_shared(
     keys: &TokenKeys,
     cluster: &Cluster,
@@ -44,7 +45,7 @@ pub(crate) async fn accept_shared(
     }
 }
 
-/// One try of that. What other services have revoked is put into the log.
+/// A single attempt of `accept_shared`. Proposes revocations found in the blacklist to the Raft log.
 async fn accept_now(
     keys: &TokenKeys,
     cluster: &Cluster,
@@ -54,21 +55,21 @@ async fn accept_now(
     let claims = accept(keys, cluster, text)?;
     let Some(blacklist) = blacklist else { return Ok(claims) };
     if !blacklist.has(claims.token).await {
-        // That may have taken a while.
+        // The blacklist lookup may have been slow, so check again.
         still_counts(cluster, claims.token)?;
         return Ok(claims);
     }
     let revoke = RevokeToken { token: claims.token, remaining_ms: claims.remaining_ms };
     match cluster.propose(revoke, None).await {
-        Ok(_) => tracing::info!(player.id = %claims.player, "another service has revoked a token"),
+        Ok(_) => tracing::info!(player.id = %claims.player, "token was revoked by another service"),
         Err(error) => {
-            seldom!(warn, error; %error, "a revocation of another service is not in the log");
+            seldom!(warn, error; %error, "failed to commit a token revocation made by another service");
         }
     }
     Err(Refused::Revoked)
 }
 
-/// Looks again at a token that was accepted: for whoever has had something else to do since.
+/// Rechecks an accepted token. Call this if time has passed since it was validated.
 pub(crate) fn still_counts(cluster: &Cluster, token: TokenId) -> Result<(), Refused> {
     if cluster.read(|machine, _| machine.is_revoked(token)).value {
         return Err(Refused::Revoked);
@@ -76,8 +77,8 @@ pub(crate) fn still_counts(cluster: &Cluster, token: TokenId) -> Result<(), Refu
     if is_sure(cluster) { Ok(()) } else { Err(Refused::Unsure) }
 }
 
-/// Whether this node is sure to know of every revocation that anybody was told of. A logout is acknowledged
-/// everywhere after longer than its knowledge may be old (`rest/tokens.rs`).
+/// Whether this node's state is fresh enough to include every acknowledged revocation. A logout is only acknowledged
+/// after more than the maximum staleness has elapsed (see `rest/tokens.rs`).
 pub(crate) fn is_sure(cluster: &Cluster) -> bool {
     cluster.uncertainty().is_some_and(|age| age < SURE_FOR)
 }

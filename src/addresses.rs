@@ -1,5 +1,5 @@
-//! Where other services are, as people write it: read once, when the settings are, so that whoever connects has parts
-//! and no text.
+//! Addresses of external services. They are parsed once, when the settings are loaded, so that connection code works
+//! with structured values instead of strings.
 
 pub(crate) mod mail;
 pub(crate) mod postgres;
@@ -7,7 +7,7 @@ pub mod redis;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
-/// An address that a program on this machine can connect to, where somebody listens.
+/// Returns a socket address at which a local client can reach a listener bound to `bound`.
 pub(crate) fn reachable(bound: SocketAddr) -> SocketAddr {
     let ip = match bound.ip() {
         IpAddr::V4(ip) if ip.is_unspecified() => Ipv4Addr::LOCALHOST.into(),

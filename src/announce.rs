@@ -1,15 +1,15 @@
-//! Announcements to the sockets of all nodes, dismissed players, and counts: all that nodes tell each other
-//! about sockets beside the log. None of it is a fact of the game, and the game's own events never go this way.
+//! Socket-related messages between nodes that bypass the Raft log: announcements, player disconnects and socket counts.
+//! They are not part of the game state, and game events never use this path.
 //!
-//! Whoever announces tells the sockets of its own node first, and then the other nodes: by Redis, where there is
-//! one and it says that as many have heard as there are nodes, and else over the connections between the nodes as
-//! well. Each notice has an id and is carried out once on each node. A node that has heard by neither way is
-//! counted as lost, and the caller is told how many have heard; nothing is sent again later, since nobody wants
-//! old news.
+//! The sending node delivers a notice to its own sockets first, then to the other nodes. It publishes through Redis, if
+//! configured. Unless Redis reports at least as many receivers as there are nodes, it also sends the notice over the
+//! peer connections. Each notice has an id and is executed once per node. A node reached by neither path is counted as
+//! lost, and the caller gets the number of nodes reached. Notices are never resent, because a late announcement is
+//! useless.
 //!
-//! With `NODE_INTEROP`, Node processes take part, as far as `NODE_INTEROP_EVENTS` goes: what they broadcast
-//! through that Redis is told here, and what is announced here is broadcast to them. Each of our nodes hears
-//! Node's broadcasts for itself; its own cluster's it knows by their sender and leaves alone.
+//! With `NODE_INTEROP`, Node processes take part for the events listed in `NODE_INTEROP_EVENTS`: their broadcasts
+//! through the same Redis are emitted here, and announcements made here are broadcast to them. Each node receives those
+//! broadcasts directly, and recognises and ignores its own cluster's by their sender id.
 
 mod figures;
 pub(crate) mod local;
@@ -38,43 +38,43 @@ use crate::redis::subscriber::{self, Wanted};
 use crate::redis::{Operation, Redis, keys};
 use crate::sockets::sessions::LocalSessions;
 
-/// Notices of this node that are on their way at once; one more is refused.
+/// Maximum number of in-flight notices from this node. Further ones are rejected.
 const SENDING_MAX: usize = 32;
-/// How long another node may take to answer.
+/// Timeout for a peer's reply.
 const PEER_PATIENCE: Duration = Duration::from_secs(1);
-/// What a peer answers to a notice: whether it takes it.
+/// Replies by which a peer accepts or rejects a notice.
 const TAKEN: &[u8] = b"+";
 const NOT_TAKEN: &[u8] = b"-";
 
-/// Why nothing was announced.
+/// Error returned when an announcement is not sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotSent {
-    /// Too many are on their way.
-    #[error("too many announcements are on their way")]
+    /// Too many notices are in flight.
+    #[error("too many announcements are in flight")]
     Busy,
-    /// More than [`DATA_BYTES_MAX`].
+    /// The data exceeds [`DATA_BYTES_MAX`].
     #[error("the announcement is too large")]
     TooLarge,
 }
 
-/// Who has heard.
+/// Number of nodes that a notice reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Heard {
-    /// Nodes that have heard, this one among them.
+    /// Nodes that received the notice, including this one.
     pub nodes: usize,
-    /// Nodes that count.
+    /// Total number of nodes that should have received it.
     pub of: usize,
 }
 
-/// Sockets by node; `None`: it did not say.
+/// Socket count of each node, or `None` if the node did not reply.
 pub type SocketCounts = Vec<(NodeId, Option<usize>)>;
 
-/// See the module's text.
+/// Sends notices to all nodes and receives theirs.
 pub struct Announcer {
     cluster: Cluster,
     sessions: Arc<LocalSessions>,
     redis: Option<Redis>,
-    /// Where this cluster's nodes hear each other.
+    /// Redis pub/sub channel for this cluster's notices.
     channel: String,
     node: Option<NodeInterop>,
     local: LocalQueue,
@@ -82,7 +82,7 @@ pub struct Announcer {
     figures: Arc<Figures>,
 }
 
-/// How Node servers are told.
+/// Settings for broadcasting to Node servers.
 struct NodeInterop {
     uid: String,
     key: String,
@@ -90,8 +90,8 @@ struct NodeInterop {
 }
 
 impl Announcer {
-    /// Begins to hear what other nodes, and Node processes where they may, have to say; answers also how this node
-    /// is.
+    /// Starts receiving notices from other nodes and, if enabled, broadcasts from Node processes. Also serves peers'
+    /// requests for this node's condition.
     pub(crate) fn start(
         cluster: &Cluster,
         sessions: &Arc<LocalSessions>,
@@ -150,12 +150,12 @@ impl Announcer {
         })
     }
 
-    /// What became of notices here.
+    /// Returns this node's notice counters.
     pub fn figures(&self) -> &Figures {
         &self.figures
     }
 
-    /// Emits an event at all nodes. It goes on when the caller does not wait for it.
+    /// Emits an event on all nodes. Delivery continues if the caller drops the future.
     pub async fn announce(self: &Arc<Self>, it: Announcement) -> Result<Heard, NotSent> {
         let for_node = self.node.as_ref().and_then(|node| {
             let allowed = node.events.contains(&it.event);
@@ -167,17 +167,17 @@ impl Announcer {
         self.send(Order::Announce(it), for_node).await
     }
 
-    /// Tells a player's sockets, wherever they are, to leave; they don't come back by themselves.
+    /// Disconnects a player's sockets on all nodes. The clients do not reconnect automatically.
     pub async fn disconnect(self: &Arc<Self>, player: PlayerId) -> Result<Heard, NotSent> {
         self.send(Order::Disconnect(player), None).await
     }
 
-    /// Asks a node to drain and stop, as a signal would.
+    /// Requests that a node drain and stop, as it would on a signal.
     pub(crate) async fn drain(self: &Arc<Self>, node: NodeId) -> Result<Heard, NotSent> {
         self.send(Order::Drain(node), None).await
     }
 
-    /// How many sockets each node that counts holds.
+    /// Returns the socket count of each live node.
     pub async fn sockets(&self) -> SocketCounts {
         let others = self.cluster.others();
         let told = self.cluster.tell(others.clone(), count_question(), PEER_PATIENCE).await;
@@ -219,7 +219,7 @@ impl Announcer {
         if others.is_empty() {
             return Heard { nodes: 1, of };
         }
-        // This node has subscribed, too.
+        // The receiver count includes this node, which is also subscribed.
         let heard = self.publish(&self.channel, notice.clone()).await;
         if heard >= of {
             return Heard { nodes: of, of };
@@ -228,18 +228,19 @@ impl Announcer {
         let taken = told.values().filter(|answer| *answer == TAKEN).count();
         let lost = of - 1 - taken;
         if lost > 0 {
-            debug!(lost, "not all nodes have heard a notice");
+            debug!(lost, "a notice did not reach all nodes");
             self.figures.add(Count::Lost, lost);
         }
         Heard { nodes: of - lost, of }
     }
 
-    /// Tells how many have heard; in a Redis Cluster only those at one server are known.
+    /// Publishes to Redis and returns the number of receivers. In a Redis Cluster, this only counts the subscribers of
+    /// one server.
     async fn publish(&self, channel: &str, bytes: Vec<u8>) -> usize {
         let Some(redis) = &self.redis else { return 0 };
         let publish = redis.call(Operation::Publish, cmd("PUBLISH").arg(channel).arg(bytes)).await;
         publish.unwrap_or_else(|error| {
-            debug!(%error, "nothing was published");
+            debug!(%error, "failed to publish to Redis");
             0
         })
     }

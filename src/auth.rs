@@ -1,4 +1,4 @@
-//! Tokens are signed and read here, and verification codes hashed. Whether a token still counts says `access.rs`.
+//! Token signing and verification, and hashing of verification codes. Revocation is checked in `access.rs`.
 
 mod codes;
 mod crypto;

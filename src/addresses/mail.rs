@@ -1,9 +1,9 @@
-//! Mail addresses, and names with which mail servers are greeted.
+//! Validation of email addresses and SMTP EHLO names.
 
 use email_address::EmailAddress;
 use url::Host;
 
-/// Whether it can stand on an envelope and in a header, and is one address there.
+/// Whether `text` is a single email address that is safe to use in an SMTP envelope and in a header.
 pub(crate) fn is_address(text: &str) -> bool {
     let Some((user, domain)) = text.rsplit_once('@') else { return false };
     let breaks_out =
@@ -14,12 +14,12 @@ pub(crate) fn is_address(text: &str) -> bool {
         && (EmailAddress::is_valid_domain(domain) || EmailAddress::is_valid_domain(&in_ascii()))
 }
 
-/// What an address has behind its `@`.
+/// Returns the domain part of an email address.
 pub(crate) fn domain_of(address: &str) -> &str {
     address.rsplit('@').next().unwrap_or_default()
 }
 
-/// Whether a relay can be greeted with it: a host name, or an address in brackets.
+/// Whether `text` is a valid EHLO name: a host name, or an IP address in brackets.
 pub(crate) fn is_greeting(text: &str) -> bool {
     let literal = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     match literal {
@@ -28,7 +28,8 @@ pub(crate) fn is_greeting(text: &str) -> bool {
     }
 }
 
-/// Labels of letters, digits and hyphens; the last one is no number, or it would be an address.
+/// Whether `text` is a valid host name. Labels consist of letters, digits and hyphens. The last label must not be
+/// numeric, which rules out IP addresses.
 pub(crate) fn is_host_name(text: &str) -> bool {
     let label_fine = |label: &str| {
         (1..=63).contains(&label.len())

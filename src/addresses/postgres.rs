@@ -1,6 +1,6 @@
-//! Connection strings as people have them: PostgreSQL's own, those that hosters and poolers show, and such
-//! with a password that nobody has encoded. What a string leaves open, the variables `PGHOST`, `PGPASSWORD`
-//! and so on say, as they do for `psql`.
+//! Parser for PostgreSQL connection strings. Accepts the standard URL format, the variants shown by hosting providers
+//! and poolers, and passwords that are not percent-encoded. As in `psql`, missing parameters are read from `PGHOST`,
+//! `PGPASSWORD` and the other `PG*` environment variables.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ mod tls;
 
 pub(crate) use tls::{Authorities, Mode, Wish};
 
-/// What a connection string may say, and the variable that says it otherwise.
+/// Supported parameters, each with the environment variable used as its fallback.
 const PARAMETERS: [(&str, &str); 15] = [
     ("host", "PGHOST"),
     ("hostaddr", "PGHOSTADDR"),
@@ -34,8 +34,8 @@ const PARAMETERS: [(&str, &str); 15] = [
     ("channel_binding", "PGCHANNELBINDING"),
     ("target_session_attrs", "PGTARGETSESSIONATTRS"),
 ];
-/// What others put there for their own sake. Nothing is lost without it: this server works through poolers
-/// as it is, and has a setting for the number of its connections.
+/// Parameters meant for other clients, which are safe to ignore: this server works through poolers without
+/// configuration and has its own setting for the number of connections.
 const NEEDLESS: [&str; 12] = [
     "application_name",
     "client_encoding",
@@ -50,24 +50,24 @@ const NEEDLESS: [&str; 12] = [
     "supa",
     "workaround",
 ];
-/// Where PostgreSQL's socket is, if no host is named.
+/// Directories searched for PostgreSQL's Unix socket if no host is given.
 const SOCKET_FOLDERS: [&str; 3] = ["/var/run/postgresql", "/private/tmp", "/tmp"];
 const PORT: u16 = 5432;
-/// What Supabase's page has in the place of the password.
+/// Password placeholder in the connection strings shown by Supabase.
 const PLACEHOLDER: &str = "[YOUR-PASSWORD]";
 
-/// One server that may be the database's.
+/// A candidate database server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Host {
-    /// A name, an address, or the folder of a socket.
+    /// Host name, IP address or Unix socket directory.
     pub(crate) name: String,
-    /// Where it is, if that needn't be looked up.
+    /// IP address from `hostaddr`, which avoids a DNS lookup.
     pub(crate) address: Option<IpAddr>,
     pub(crate) port: u16,
     pub(crate) password: Option<Secret>,
 }
 
-/// What a connection string means.
+/// A parsed connection string.
 #[derive(Clone, Debug)]
 pub(crate) struct Target {
     pub(crate) hosts: Vec<Host>,
@@ -76,13 +76,13 @@ pub(crate) struct Target {
     pub(crate) options: Option<String>,
     pub(crate) tls: Wish,
     pub(crate) binding: ChannelBinding,
-    /// Whether a server that takes no writes is as good as none.
+    /// Whether read-only servers must be skipped.
     pub(crate) must_write: bool,
-    /// What its owner should hear about it.
+    /// Warnings to show to the operator.
     pub(crate) warnings: Vec<String>,
 }
 
-/// What a connection string means here and now.
+/// Parses a connection string, falling back to the process's environment variables.
 pub(crate) fn target(text: &str) -> Result<Target, String> {
     read(text, &|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
 }
@@ -90,7 +90,7 @@ pub(crate) fn target(text: &str) -> Result<Target, String> {
 fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target, String> {
     let mut said = text::parts(text)?;
     let mut warnings = Vec::new();
-    // As JDBC says it.
+    // JDBC syntax.
     if said.remove("ssl").is_some_and(|value| value == "true") {
         said.entry("sslmode".into()).or_insert_with(|| "require".into());
     }
@@ -104,10 +104,10 @@ fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target,
         .map(|(name, _)| name.as_str())
         .collect();
     if !unknown.is_empty() {
-        warnings.push(format!("these parameters mean nothing here: {}", unknown.join(", ")));
+        warnings.push(format!("ignoring unsupported parameters: {}", unknown.join(", ")));
     }
     for (name, of) in PARAMETERS {
-        // An address of the string's own is not mixed with another one's parts.
+        // Do not combine a host from the connection string with `PGHOSTADDR`, which may refer to another server.
         let is_elsewhere = name == "hostaddr" && said.contains_key("host");
         if !said.contains_key(name)
             && !is_elsewhere
@@ -118,15 +118,15 @@ fn read(text: &str, variable: &dyn Fn(&str) -> Option<String>) -> Result<Target,
     }
     let take = |name: &str| said.get(name).filter(|value| !value.is_empty()).cloned();
     if take("password").is_some_and(|password| password == PLACEHOLDER) {
-        return Err(format!("put the database's password in the place of {PLACEHOLDER}"));
+        return Err(format!("replace {PLACEHOLDER} with the database password"));
     }
     let must_write = match take("target_session_attrs").as_deref() {
         None | Some("any") => false,
         Some("read-write" | "primary") => true,
         Some("read-only" | "standby" | "prefer-standby") => {
             return Err(
-                "target_session_attrs must be any, read-write or primary: players are written \
-                        there, which a standby refuses"
+                "target_session_attrs must be any, read-write or primary: the server writes players to the \
+                 database, and a standby rejects writes"
                     .into(),
             );
         }
@@ -166,7 +166,7 @@ fn hosts(
     if ![names.len(), addresses.len()].iter().all(|len| [0, count].contains(len))
         || ![0, 1, count].contains(&ports.len())
     {
-        return Err("host, hostaddr and port must name as many servers as each other".into());
+        return Err("host, hostaddr and port must list the same number of servers".into());
     }
     let mut hosts = Vec::new();
     for at in 0..count {
@@ -178,7 +178,7 @@ fn hosts(
             Some(port) => port.parse().ok().filter(|port| *port > 0),
             None => Some(PORT),
         };
-        let port = port.ok_or("its port must be a number from 1 to 65535")?;
+        let port = port.ok_or("the port must be a number from 1 to 65535")?;
         let named = names.get(at).filter(|name| !name.is_empty());
         let name = match (named, address) {
             (Some(name), _) => (*name).to_owned(),
@@ -195,7 +195,7 @@ fn hosts(
     Ok(hosts)
 }
 
-/// The server on this machine.
+/// Returns the default host: the directory of a local Unix socket for `port`, or else `localhost`.
 fn here(port: u16) -> String {
     let is_there = |folder: &&str| Path::new(folder).join(format!(".s.PGSQL.{port}")).exists();
     SOCKET_FOLDERS.into_iter().find(|folder| is_there(folder)).unwrap_or("localhost").to_owned()
@@ -215,8 +215,7 @@ fn tls(take: &dyn Fn(&str) -> Option<String>, warnings: &mut Vec<String>) -> Res
     };
     if authorities == Some(Authorities::System) && mode != Mode::VerifyFull {
         return Err(
-            "sslrootcert=system needs sslmode=verify-full: everybody can have a certificate \
-                    of a public authority"
+            "sslrootcert=system needs sslmode=verify-full: anyone can get a certificate from a public CA"
                 .into(),
         );
     }
@@ -226,7 +225,7 @@ fn tls(take: &dyn Fn(&str) -> Option<String>, warnings: &mut Vec<String>) -> Res
         && !Path::new(file).exists()
     {
         warnings
-            .push("the file of sslrootcert is not there: the certificate is not checked".into());
+            .push("the sslrootcert file does not exist: the server certificate is not verified".into());
     }
     let client = match (take("sslcert"), take("sslkey")) {
         (None, None) => None,
@@ -236,7 +235,7 @@ fn tls(take: &dyn Fn(&str) -> Option<String>, warnings: &mut Vec<String>) -> Res
     let is_direct = match take("sslnegotiation").as_deref() {
         None | Some("postgres") => false,
         Some("direct") if mode.must_encrypt() => true,
-        Some("direct") => return Err("sslnegotiation=direct needs sslmode=require or more".into()),
+        Some("direct") => return Err("sslnegotiation=direct needs sslmode=require or stricter".into()),
         Some(_) => return Err("sslnegotiation must be postgres or direct".into()),
     };
     Ok(Wish { mode, authorities, client, is_direct })

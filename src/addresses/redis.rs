@@ -1,5 +1,5 @@
-//! Where Redis is: `redis://USER:PASSWORD@HOST:PORT/DB`, `rediss://` with TLS, several hosts with commas between
-//! them as ways into one Redis Cluster.
+//! Redis addresses: `redis://USER:PASSWORD@HOST:PORT/DB`, or `rediss://` for TLS. A comma-separated list of hosts gives
+//! the seed nodes of a Redis Cluster.
 
 use std::fmt;
 
@@ -7,39 +7,40 @@ use redis::{ConnectionInfo, IntoConnectionInfo};
 
 use crate::text::secret::Secret;
 
-/// Longest prefix, bytes.
+/// Maximum length of the key prefix, in bytes.
 const PREFIX_BYTES_MAX: usize = 64;
 
-/// One server, or several of one cluster, or Sentinels that know the server. Prints without user and password.
+/// Address of a single Redis server, of the seed nodes of a Redis Cluster, or of Sentinels. Formatting omits the user
+/// and password.
 #[derive(Clone)]
 pub struct Address {
     servers: Vec<ConnectionInfo>,
     watched: Option<Watched>,
 }
 
-/// What Sentinels watch, and how they are spoken with.
+/// Redis Sentinel settings: the monitored service and the credentials for the Sentinels.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Watched {
-    /// Their name for the primary and its replicas.
+    /// Name under which the Sentinels monitor the primary and its replicas.
     pub name: String,
-    /// A user whom they know.
+    /// User name for the Sentinels.
     pub user: Option<String>,
-    /// Their password.
+    /// Password for the Sentinels.
     pub password: Option<Secret>,
 }
 
-/// Not an address, with what is wrong; the password is not in it.
+/// Error returned for an invalid Redis URL. The message never contains the password.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct BadAddress(String);
 
 impl Address {
-    /// Reads a URL.
+    /// Parses a Redis URL.
     pub fn parse(url: &str) -> Result<Self, BadAddress> {
         let bad = |text: &str| BadAddress(text.to_owned());
-        let (scheme, rest) = url.split_once("://").ok_or_else(|| bad("it has no scheme"))?;
+        let (scheme, rest) = url.split_once("://").ok_or_else(|| bad("the URL has no scheme"))?;
         if !matches!(scheme, "redis" | "rediss" | "valkey" | "valkeys") {
-            return Err(bad("its scheme is neither redis nor rediss"));
+            return Err(bad("the scheme must be redis or rediss"));
         }
         let (who, rest) = rest.rsplit_once('@').map_or(("", rest), |(who, rest)| (who, rest));
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -51,10 +52,11 @@ impl Address {
                 if host.is_empty() {
                     return Err(bad("a host is empty"));
                 }
-                // What the library says may quote the URL.
+                // Discard the library's error, which may quote the URL.
                 let info = url.into_connection_info();
-                let info = info.map_err(|_| bad("it is no URL of a Redis"))?;
-                // The first command is one of ours: a server that is full says so in answer to it, and closes.
+                let info = info.map_err(|_| bad("not a valid Redis URL"))?;
+                // Make sure that the first command is ours: a server at its connection limit returns that error in
+                // reply to the first command, then closes the connection.
                 let settings = info.redis_settings().clone().set_skip_set_lib_name();
                 Ok(info.set_redis_settings(settings))
             })
@@ -62,7 +64,8 @@ impl Address {
         Ok(Self { servers: servers?, watched: None })
     }
 
-    /// The same, where Sentinels are that watch this. User, password, database and TLS are those of the servers.
+    /// Treats the hosts as Sentinels. The URL's user, password, database and TLS setting apply to the monitored
+    /// servers.
     pub fn of_sentinels(self, watched: Watched) -> Self {
         Self { watched: Some(watched), ..self }
     }
@@ -95,7 +98,7 @@ impl fmt::Debug for Address {
     }
 }
 
-/// Whether this may stand before all keys: nothing that Redis or its tools read in another way.
+/// Whether `text` is a valid key prefix. It must not contain characters that are special to Redis or its tools.
 pub fn is_prefix(text: &str) -> bool {
     text.len() <= PREFIX_BYTES_MAX
         && text.bytes().all(|byte| byte.is_ascii_graphic() && !b"{}*?[]\\".contains(&byte))
@@ -111,7 +114,7 @@ mod tests {
         assert_eq!(address.to_string(), "one:6379,two:6380");
         assert!(!format!("{:?}", BadAddress("x".into())).contains("s3cret"));
         let user = address.servers()[1].redis_settings().username();
-        assert_eq!(user, Some("ann"), "for all of them");
+        assert_eq!(user, Some("ann"), "the user applies to all hosts");
     }
 
     #[test]

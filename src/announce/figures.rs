@@ -1,30 +1,30 @@
-//! What became of notices, counted on this node from its start.
+//! Counters of notice outcomes on this node since it started.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What happened to one.
+/// Outcome of a notice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Count {
-    /// This node made it.
+    /// Sent by this node.
     Sent,
-    /// It was carried out here.
+    /// Executed on this node.
     Done,
-    /// It was known here already.
+    /// Received as a duplicate.
     Repeated,
-    /// A node that counts may not have heard it, once for each such node.
+    /// Possibly not received by a live node. Counted once per such node.
     Lost,
-    /// The queue was full here.
+    /// Dropped because the local queue was full.
     Dropped,
-    /// Bytes that mean nothing.
+    /// Oversized or undecodable.
     Malformed,
-    /// A Node server's event that is not on the list.
+    /// An event from a Node server that is not on the allowlist.
     NotAllowed,
 }
 
 const NAMES: [&str; 7] =
     ["sent", "done", "repeated", "lost", "dropped", "malformed", "not_allowed"];
 
-/// See the module's text.
+/// Notice counters, one per outcome.
 #[derive(Debug, Default)]
 pub struct Figures([AtomicU64; NAMES.len()]);
 
@@ -33,7 +33,7 @@ impl Figures {
         self.0[what as usize].fetch_add(count as u64, Ordering::Relaxed);
     }
 
-    /// The counts by name.
+    /// Returns the name and value of each counter.
     pub fn read(&self) -> impl Iterator<Item = (&'static str, u64)> {
         NAMES.into_iter().zip(self.0.iter().map(|count| count.load(Ordering::Relaxed)))
     }

@@ -1,7 +1,7 @@
-//! Carries out notices on this node's sockets: one task, in the order in which they came, whichever way.
+//! Executes notices on this node's sockets. A single task processes them in arrival order, whichever path they took.
 //!
-//! Nothing here waits for another node or for Redis. What waits is bounded by [`WAITING_MAX`]; one more is
-//! dropped and counted, since who tells it must not wait either.
+//! This code never waits for another node or for Redis. The queue holds at most [`WAITING_MAX`] notices. Further ones
+//! are dropped and counted, because senders must not block either.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::Arc;
@@ -21,14 +21,14 @@ use crate::sockets::counters::Cut;
 use crate::sockets::sessions::LocalSessions;
 use crate::sockets::socket::LocalSocket;
 
-/// Notices that wait; each has at most [`NOTICE_BYTES_MAX`] bytes.
+/// Capacity of the queue. Each notice has at most [`NOTICE_BYTES_MAX`] bytes.
 pub(crate) const WAITING_MAX: usize = 512;
-/// Ids of the notices that were carried out last. Both ways are done within seconds.
+/// Number of recent notice ids kept for deduplication. Both delivery paths complete within seconds.
 const KNOWN_MAX: usize = 1_024;
-/// Sockets that are told before others get their turn on this thread.
+/// Number of sockets to emit to before yielding to other tasks.
 const SOCKETS_AT_ONCE: usize = 128;
 
-/// Bytes that came, and from whom.
+/// An encoded incoming message, by source.
 pub(super) enum Incoming {
     /// From a node of this cluster.
     Notice(Vec<u8>),
@@ -36,7 +36,7 @@ pub(super) enum Incoming {
     Node(Vec<u8>),
 }
 
-/// The way to the task.
+/// Handle for sending messages to the delivery task.
 #[derive(Clone)]
 pub(super) struct LocalQueue {
     queue: mpsc::Sender<Incoming>,
@@ -44,7 +44,7 @@ pub(super) struct LocalQueue {
 }
 
 impl LocalQueue {
-    /// False if it was dropped.
+    /// Enqueues a message. Returns `false` if it was dropped.
     pub(super) fn put(&self, incoming: Incoming) -> bool {
         let (Incoming::Notice(bytes) | Incoming::Node(bytes)) = &incoming;
         if bytes.len() > NOTICE_BYTES_MAX {
@@ -59,19 +59,20 @@ impl LocalQueue {
     }
 }
 
-/// What the task works with.
+/// State of the delivery task.
 pub(super) struct LocalDelivery {
     pub(super) cluster: Cluster,
     pub(super) sessions: Arc<LocalSessions>,
     pub(super) condition: Arc<LocalCondition>,
     pub(super) figures: Arc<Figures>,
-    /// What Node servers call this cluster: its own broadcasts came another way.
+    /// This cluster's sender id in Node broadcasts. Broadcasts with this id are ignored, because they also arrive as
+    /// notices.
     pub(super) uid: String,
     /// Events that Node processes may emit.
     pub(super) node_events: Vec<String>,
 }
 
-/// A set that forgets its oldest.
+/// Bounded set of notice ids that evicts the oldest.
 #[derive(Default)]
 struct Known {
     ids: HashSet<NanoId>,
@@ -79,7 +80,7 @@ struct Known {
 }
 
 impl Known {
-    /// Whether it was not there.
+    /// Inserts an id and returns whether it was new.
     fn add(&mut self, id: NanoId) -> bool {
         if !self.ids.insert(id) {
             return false;
@@ -94,7 +95,7 @@ impl Known {
     }
 }
 
-/// The arguments of an event, told one by one.
+/// Event arguments, serialised as a tuple so that each is emitted as a separate argument.
 enum Arguments {
     Json(serde_json::Value),
     Node(Vec<rmpv::Value>),
@@ -114,7 +115,7 @@ impl Serialize for Arguments {
 }
 
 impl LocalDelivery {
-    /// Starts the task; it ends with the last queue.
+    /// Spawns the delivery task. It exits when the last queue handle is dropped.
     pub(super) fn start(self) -> LocalQueue {
         let (queue, mut waiting) = mpsc::channel(WAITING_MAX);
         let figures = self.figures.clone();
@@ -162,7 +163,7 @@ impl LocalDelivery {
 
     async fn broadcast(&self, bytes: &[u8]) {
         let Some(it) = Broadcast::decode(bytes) else {
-            debug!(bytes = bytes.len(), "a broadcast of a Node process is not understood");
+            debug!(bytes = bytes.len(), "cannot decode a broadcast from a Node process");
             self.figures.add(Count::Malformed, 1);
             return;
         };
@@ -170,7 +171,7 @@ impl LocalDelivery {
             return;
         }
         if !self.node_events.contains(&it.event) {
-            debug!(event = it.event, "a Node process may not emit this");
+            debug!(event = it.event, "ignoring an event that Node processes are not allowed to emit");
             self.figures.add(Count::NotAllowed, 1);
             return;
         }
@@ -187,7 +188,7 @@ impl LocalDelivery {
     }
 
     async fn emit(&self, sockets: Vec<Arc<LocalSocket>>, event: &str, arguments: &Arguments) {
-        info!(event, sockets = sockets.len(), "an announcement is told");
+        info!(event, sockets = sockets.len(), "emitting an announcement");
         for some in sockets.chunks(SOCKETS_AT_ONCE) {
             some.iter().for_each(|socket| socket.announce(event, arguments));
             yield_now().await;
@@ -208,7 +209,7 @@ impl LocalDelivery {
         seats.filter_map(|session| self.sessions.current(&session)).collect()
     }
 
-    /// Each socket that is in one of them, once.
+    /// Returns the sockets in any of `rooms`, without duplicates.
     fn in_rooms(&self, rooms: &[Room]) -> Vec<Arc<LocalSocket>> {
         let mut found = Vec::new();
         for room in rooms {
@@ -242,7 +243,7 @@ mod tests {
             assert!(known.add(random::nano_id()));
         }
         assert_eq!((known.ids.len(), known.order.len()), (KNOWN_MAX, KNOWN_MAX));
-        assert!(known.add(first), "it was the oldest");
+        assert!(known.add(first), "the oldest id was evicted");
     }
 
     #[test]

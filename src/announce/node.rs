@@ -1,8 +1,8 @@
-//! Broadcasts as Node's `@socket.io/redis-adapter` (8.3) and `@socket.io/redis-emitter` (5.1) publish them:
-//! `MessagePack`, `[uid, {type: 2, data: [event, ...arguments], nsp}, {rooms, except, flags}]`.
+//! Broadcast format of Node's `@socket.io/redis-adapter` (8.3) and `@socket.io/redis-emitter` (5.1): `MessagePack` of
+//! `[uid, {type: 2, data: [event, ...arguments], nsp}, {rooms, except, flags}]`.
 //!
-//! Whatever else comes is not understood, and nothing more: whoever can reach the Redis can send anything. The
-//! channels stand in `redis/keys.rs`.
+//! Input is untrusted, because any client of the Redis server can publish. Anything in another format is ignored. The
+//! channel names are defined in `redis/keys.rs`.
 
 use rmpv::Value;
 use rmpv::decode::read_value_with_max_depth;
@@ -11,41 +11,41 @@ use serverv2_machine::NanoId;
 use super::notice::{Announcement, To};
 use super::plain::plain_or_null;
 
-/// Packets of Socket.IO that carry an event.
+/// Socket.IO packet type of an event.
 const EVENT: u64 = 2;
-/// The one namespace that exists here.
+/// The only namespace that this server has.
 const NAMESPACE: &str = "/";
-/// Lists and maps in each other.
+/// Maximum nesting depth of arrays and maps.
 pub(crate) const NESTED_MAX: usize = 31;
-/// The same as the library counts it: each twice, and the value in the last one.
+/// `NESTED_MAX` in the decoder's units, which count each level twice, plus the innermost value.
 const DEPTH_MAX: usize = 2 * NESTED_MAX + 2;
-/// Rooms that a broadcast may name.
+/// Maximum number of rooms in a broadcast.
 pub(crate) const ROOMS_MAX: usize = 64;
 
-/// A broadcast of a Node process.
+/// A broadcast from a Node process.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Broadcast {
-    /// Who sent it: a server's own id, or `emitter`.
+    /// Sender id: a server's own id, or `emitter`.
     pub(super) uid: String,
     pub(super) event: String,
     pub(super) arguments: Vec<Value>,
-    /// For everybody if there are none.
+    /// Target rooms. An empty list means all sockets.
     pub(super) rooms: Vec<Room>,
-    /// Not for these, though they may be meant by a room.
+    /// Rooms to exclude, even if their sockets are also in a target room.
     pub(super) except: Vec<Room>,
 }
 
-/// A room of Socket.IO, as far as there are such here.
+/// A Socket.IO room name, mapped to the players and rooms of this server.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[expect(clippy::enum_variant_names, reason = "one of their rooms may be one of ours")]
+#[expect(clippy::enum_variant_names, reason = "a Socket.IO room may refer to a battle room")]
 pub(super) enum Room {
     /// `player:<id>`
     Player(NanoId),
     /// `room:<id>`
     Room(NanoId),
-    /// An id without a word before it is a player's or a room's.
+    /// An id without a prefix, which may refer to a player or a room.
     Either(NanoId),
-    /// Nobody here is in it.
+    /// Any other name. It matches no sockets.
     Unknown,
 }
 
@@ -63,7 +63,8 @@ impl Room {
 }
 
 impl Broadcast {
-    /// Reads what a Node process has published; `None`: nothing that is meant for anybody here.
+    /// Decodes a broadcast published by a Node process. Returns `None` unless it is a well-formed event for this
+    /// server's namespace.
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Self> {
         let value = read_value_with_max_depth(&mut bytes, DEPTH_MAX).ok()?;
         let Value::Array(parts) = value else { return None };
@@ -94,7 +95,7 @@ impl Broadcast {
     }
 }
 
-/// Our announcement in that form, and the room in its channel's name.
+/// Encodes an announcement as a Node broadcast. Returns the room to use in the channel name, and the payload.
 pub(super) fn encode(uid: &str, it: &Announcement) -> Option<(Option<String>, Vec<u8>)> {
     let room = match it.to {
         To::All => None,
@@ -130,7 +131,7 @@ mod tests {
 
     use super::*;
 
-    /// What redis-adapter 8.3.0 was seen to publish.
+    /// A message captured from redis-adapter 8.3.0.
     const CAPTURED: &str = "93a6574b6f55567683a47479706502a46461746192a4726f6f6d01a36e7370a12f\
         83a5726f6f6d7391a8626174746c653a31a665786365707490a5666c61677380";
 
@@ -178,7 +179,7 @@ mod tests {
     fn a_broadcast_names_only_so_many_rooms() {
         let of = |rooms: usize| {
             let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
-            let Value::Array(parts) = &mut value else { panic!("it is a list") };
+            let Value::Array(parts) = &mut value else { panic!("expected an array") };
             parts[2] = Value::Map(vec![("rooms".into(), Value::Array(vec!["x".into(); rooms]))]);
             let mut bytes = Vec::new();
             rmpv::encode::write_value(&mut bytes, &value).unwrap();
@@ -191,14 +192,14 @@ mod tests {
     fn a_broadcast_is_nested_only_so_deep() {
         let of = |lists: usize| {
             let mut value = rmpv::decode::read_value(&mut &captured()[..]).unwrap();
-            let Value::Array(parts) = &mut value else { panic!("it is a list") };
+            let Value::Array(parts) = &mut value else { panic!("expected an array") };
             let deep = (0..lists).fold(Value::Nil, |inner, _| Value::Array(vec![inner]));
             parts[2] = Value::Map(vec![("flags".into(), deep)]);
             let mut bytes = Vec::new();
             rmpv::encode::write_value(&mut bytes, &value).unwrap();
             Broadcast::decode(&bytes).is_some()
         };
-        // Around them are the list of all parts and the map of options.
+        // The outer array and the options map add two levels.
         assert_eq!([of(NESTED_MAX - 2), of(NESTED_MAX - 1)], [true, false]);
     }
 

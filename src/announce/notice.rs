@@ -1,6 +1,6 @@
-//! What nodes tell each other about sockets, and the bytes of it: JSON behind one byte that says what it is.
+//! Socket-related messages between nodes, and their encoding: one type byte followed by JSON.
 //!
-//! Each notice has an id, so that it is carried out once on each node, whichever ways it came.
+//! Each notice has an id, so that a node executes it once even if it arrives by several paths.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{NanoId, NodeId, PlayerId, RoomId};
@@ -10,84 +10,84 @@ use utoipa::ToSchema;
 use crate::battle::schema::NanoIdText;
 use crate::system::random;
 
-/// Room on top of an announcement's data for all else that a notice says, bytes.
+/// Bytes reserved for the fields of a notice other than the announcement's data.
 const HEAD_BYTES_MAX: usize = 1_024;
-/// Largest data of an announcement, bytes of JSON.
+/// Maximum size of an announcement's data, in bytes of JSON.
 pub const DATA_BYTES_MAX: usize = NOTICE_BYTES_MAX - HEAD_BYTES_MAX;
 
-/// A notice begins with it.
+/// Type byte of a notice.
 const NOTICE: u8 = b'n';
-/// How many sockets are there?
+/// Type byte of a request for the socket count.
 const COUNT: u8 = b'c';
-/// How are you?
+/// Type byte of a request for the node's condition.
 const CONDITION: u8 = b'l';
 
-/// Whom an announcement is for.
+/// Recipients of an announcement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schema(as = AnnouncementAudience)]
 pub enum To {
-    /// Everybody whose session is open.
+    /// All players with an open session.
     All,
     /// All sockets of this player.
     #[schema(value_type = NanoIdText)]
     Player(PlayerId),
-    /// Both players of this room, while it lasts.
+    /// Both players in this room, while the room exists.
     #[schema(value_type = NanoIdText)]
     Room(RoomId),
 }
 
-/// An event for some sockets.
+/// An event to emit to a set of sockets.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Announcement {
-    /// Whom it is for.
+    /// Recipients.
     pub to: To,
-    /// Its name.
+    /// Event name.
     pub event: String,
-    /// Its one argument.
+    /// The event's only argument.
     pub data: serde_json::Value,
 }
 
-/// What is to be done on each node.
+/// Command that each node executes on receiving a notice.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) enum Order {
     /// Emit an event.
     Announce(Announcement),
-    /// Tell a player's sockets to leave.
+    /// Disconnect a player's sockets.
     Disconnect(PlayerId),
-    /// This node drains and stops. Builds that don't know it do nothing.
+    /// Drain and stop the given node. Builds without this variant ignore it.
     Drain(NodeId),
 }
 
-/// An order under its id.
+/// A command with a unique id.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Notice {
     pub(super) id: NanoId,
     pub(super) order: Order,
 }
 
-/// What another node wants.
+/// Type of a request from a peer.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Asked {
-    /// These bytes behind the first are a notice.
+    /// The bytes after the type byte are a notice.
     Notice,
-    /// How many sockets this node holds.
+    /// Request for this node's socket count.
     Count,
-    /// How this node is.
+    /// Request for this node's condition.
     Condition,
 }
 
-/// Question and answer for counting.
+/// Encodes a request for a node's socket count.
 pub(super) fn count_question() -> Vec<u8> {
     vec![COUNT]
 }
 
-/// Question for how a node is; the answer is understood by `balance`.
+/// Encodes a request for a node's condition. The `balance` module parses the reply.
 pub(crate) fn condition_question() -> Vec<u8> {
     vec![CONDITION]
 }
 
-/// What a peer asks; `None`: nothing that is known here.
+/// Returns the type of a peer's request, or `None` if it is unknown.
 pub(super) fn asked(bytes: &[u8]) -> Option<Asked> {
     match bytes {
         [NOTICE, ..] => Some(Asked::Notice),
@@ -98,19 +98,19 @@ pub(super) fn asked(bytes: &[u8]) -> Option<Asked> {
 }
 
 impl Notice {
-    /// A new one.
+    /// Creates a notice with a random id.
     pub(super) fn new(order: Order) -> Self {
         Self { id: random::nano_id(), order }
     }
 
-    /// The bytes for other nodes; `None`: it is too large.
+    /// Encodes the notice. Returns `None` if it is too large.
     pub(super) fn encode(&self) -> Option<Vec<u8>> {
         let mut bytes = vec![NOTICE];
         serde_json::to_writer(&mut bytes, self).ok()?;
         (bytes.len() <= NOTICE_BYTES_MAX).then_some(bytes)
     }
 
-    /// What was said; `None`: nothing of the kind.
+    /// Decodes a notice. Returns `None` if the bytes are not a valid notice.
     pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         match bytes {
             [NOTICE, json @ ..] if bytes.len() <= NOTICE_BYTES_MAX => {

@@ -1,36 +1,36 @@
-//! What a client is told of a value that a Node process sent: what Socket.IO's own adapter would make of it. That reads
-//! the value with notepack and writes it as JSON, with bytes beside it.
+//! Converts a value sent by a Node process into the value that clients receive. The result matches Socket.IO's own
+//! adapter, which decodes with notepack and encodes as JSON with binary attachments.
 //!
-//! | sent | told |
+//! | Input | Output |
 //! |---|---|
-//! | a date | its text, as `Date` gives it to JSON |
-//! | `undefined` | nothing in an object, `null` elsewhere |
-//! | a number that is none, or has no end | `null` |
-//! | a key that is a number, a truth value or `null` | the same as text |
-//! | an extension that notepack doesn't know, as other encoders write sets | its type and its bytes |
+//! | a date | the string that `Date` produces in JSON |
+//! | `undefined` | omitted in an object, `null` elsewhere |
+//! | NaN or infinity | `null` |
+//! | a key that is a number, a boolean or `null` | the key as a string |
+//! | an extension unknown to notepack, such as other encoders use for sets | its type and its bytes |
 
 use rmpv::Value;
 use serverv2_machine::WallTime;
 
 use crate::text::time::zulu;
 
-/// `MessagePack`'s own type for moments.
+/// `MessagePack`'s timestamp extension type.
 const TIMESTAMP: i8 = -1;
-/// Older versions of notepack: `undefined`, dates and buffers, by their length.
+/// Extension type that older notepack versions use for `undefined`, dates and buffers, distinguished by length.
 const OLDER: i8 = 0;
-/// The calendar repeats itself after so many days, which are 400 years.
+/// Length of the Gregorian calendar's 400-year cycle, in milliseconds.
 const ERA_MS: i64 = 146_097 * 86_400_000;
-/// A date of JavaScript is at most so far from 1970.
+/// Maximum distance of a JavaScript date from the Unix epoch, in milliseconds.
 const DATE_MS_MAX: i64 = 8_640_000_000_000_000;
-/// So many eras before 1970 there are none any more.
+/// Number of 400-year cycles to add so that every valid date falls after the Unix epoch.
 const ERAS: i64 = 700;
 
-/// See the module's text. `None`: it is `undefined`.
+/// Converts a value to the form that clients receive. Returns `None` for `undefined`.
 pub(super) fn plain(value: &Value) -> Option<Value> {
     Some(match value {
         Value::F32(number) if !number.is_finite() => Value::Nil,
         Value::F64(number) if !number.is_finite() => Value::Nil,
-        // Half a character, which JavaScript's texts may have.
+        // JavaScript strings may contain lone surrogates.
         Value::String(text) => String::from_utf8_lossy(text.as_bytes()).as_ref().into(),
         Value::Array(values) => Value::Array(values.iter().map(plain_or_null).collect()),
         Value::Map(fields) => {
@@ -47,12 +47,12 @@ pub(super) fn plain(value: &Value) -> Option<Value> {
     })
 }
 
-/// The same where there must be something.
+/// Like `plain`, but maps `undefined` to `null`.
 pub(super) fn plain_or_null(value: &Value) -> Value {
     plain(value).unwrap_or(Value::Nil)
 }
 
-/// The name of a property. What is no text, no number and no word has none that anybody could want.
+/// Converts a map key to a property name. Returns `None` unless it is a string, number, boolean or `null`.
 fn key(value: &Value) -> Option<Value> {
     Some(match value {
         Value::String(_) => plain(value)?,
@@ -64,12 +64,12 @@ fn key(value: &Value) -> Option<Value> {
     })
 }
 
-/// Milliseconds since 1970, if these bytes are a moment.
+/// Decodes a date extension into milliseconds since the Unix epoch. Returns `None` for other extensions.
 fn moment(kind: i8, bytes: &[u8]) -> Option<i64> {
     let ms = |seconds: i64, nanos: u32| {
         seconds.checked_mul(1_000)?.checked_add(i64::from(nanos / 1_000_000))
     };
-    // One that is out of reach is still a date, which has no text.
+    // An out-of-range timestamp is still a date, but it has no string form.
     let far = Some(i64::MAX);
     match (kind, bytes.len()) {
         (TIMESTAMP, 4) => ms(i64::from(u32::from_be_bytes(bytes.try_into().ok()?)), 0),
@@ -87,7 +87,7 @@ fn moment(kind: i8, bytes: &[u8]) -> Option<i64> {
     }
 }
 
-/// As `Date.prototype.toISOString` writes it.
+/// Formats a date like `Date.prototype.toISOString`.
 fn date(ms: i64) -> Option<String> {
     if !(-DATE_MS_MAX..=DATE_MS_MAX).contains(&ms) {
         return None;
@@ -109,7 +109,7 @@ mod tests {
         serde_json::to_string(&plain_or_null(value)).unwrap()
     }
 
-    /// A moment as notepack 3 and msgpackr write one that is not a whole second of this age.
+    /// Encodes a timestamp in the 96-bit format, as notepack 3 and msgpackr do for dates that do not fit a shorter one.
     fn timestamp(seconds: i64, nanos: u32) -> Value {
         let bytes = [&nanos.to_be_bytes()[..], &seconds.to_be_bytes()].concat();
         Value::Ext(TIMESTAMP, bytes)

@@ -1,4 +1,4 @@
-//! Verification codes as players type them, and the keyed hashes by which the log knows them.
+//! Verification codes, and the keyed hashes that represent them in the Raft log.
 
 use hmac::{Hmac, KeyInit, Mac};
 use rand::rngs::OsRng;
@@ -8,39 +8,40 @@ use sha2::Sha256;
 
 use crate::config::Secret;
 
-/// All codes there are (contract 9).
+/// Range of possible codes (contract 9).
 const CODES: std::ops::Range<u32> = 100_000..1_000_000;
-/// Keeps this use of the tokens' secret apart from all others.
+/// Domain separation label for deriving this key from the token secret.
 const USE: &[u8] = b"serverv2 verification codes 1";
 
-/// Makes hashes of codes; the same on all nodes that share a secret.
+/// Key for hashing verification codes. It is identical on all nodes that share a secret.
 pub struct CodeKey(Hmac<Sha256>);
 
-/// Characters of a short hash.
+/// Alphabet of a short hash.
 const SHORT: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 
 impl CodeKey {
-    /// A key of its own, derived from the secret of the tokens.
+    /// Derives the key from the token secret.
     pub fn new(secret: &Secret) -> Self {
         let of_tokens = keyed(secret.reveal().as_bytes());
         Self(keyed(&of_tokens.chain_update(USE).finalize().into_bytes()))
     }
 
-    /// The hash of a code for this address and purpose; it says nothing about the same code elsewhere.
+    /// Hashes a code for an email address and purpose. The hash reveals nothing about the same code used for another
+    /// address or purpose.
     pub fn hash(&self, email: &Email, purpose: Purpose, code: &str) -> CodeHash {
-        // No address has a line break, so no two triples look the same.
+        // Email addresses cannot contain a newline, so the encoding is unambiguous.
         let text = format!("{purpose}\n{}\n{code}", email.as_str());
         CodeHash(self.0.clone().chain_update(text).finalize().into_bytes().into())
     }
 
-    /// The hash of something else than a code: of these parts, one behind the other.
+    /// Returns the keyed hash of the concatenated `parts`, for data other than codes.
     pub(super) fn sign(&self, parts: &[&[u8]]) -> CodeHash {
         let signed = parts.iter().fold(self.0.clone(), |key, part| key.chain_update(part));
         CodeHash(signed.finalize().into_bytes().into())
     }
 
-    /// The same in six characters, for a table that has room for no more. They are never six digits, and
-    /// of a thousand million wrong codes one has the same.
+    /// Like `hash`, but six characters long, for a table column that holds no more. The result is never six digits.
+    /// About one in a billion wrong codes has the same short hash.
     pub fn short_hash(&self, email: &Email, purpose: Purpose, code: &str) -> String {
         let CodeHash(hash) = self.hash(email, purpose, code);
         let character = |byte: &u8| char::from(SHORT[usize::from(byte % 64)]);
@@ -48,13 +49,13 @@ impl CodeKey {
     }
 }
 
-/// A fresh code; nobody can guess it.
+/// Generates a cryptographically random code.
 pub fn draw_code() -> String {
     OsRng.unwrap_err().random_range(CODES).to_string()
 }
 
 fn keyed(key: &[u8]) -> Hmac<Sha256> {
-    Hmac::new_from_slice(key).expect("any text makes a key")
+    Hmac::new_from_slice(key).expect("HMAC accepts keys of any length")
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
-//! HMAC-SHA256 for the crate `jsonwebtoken`, and nothing else: whoever asks it for another algorithm is
-//! refused here a second time, after the list of accepted algorithms.
+//! Crypto provider for the `jsonwebtoken` crate that supports only HMAC-SHA256. Rejecting other algorithms here is a
+//! second safeguard after the list of accepted algorithms.
 
 use std::sync::Once;
 
@@ -16,12 +16,13 @@ static PROVIDER: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-/// Makes it the process's one. Needed before the crate is used; doing it again does nothing.
+/// Installs the provider as the process default. Must be called before `jsonwebtoken` is used. Repeated calls do
+/// nothing.
 pub(super) fn install() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
         if PROVIDER.install_default().is_err() {
-            tracing::error!("another cryptography is installed for tokens");
+            tracing::error!("another crypto provider is already installed for tokens");
         }
     });
 }
@@ -54,7 +55,7 @@ impl Signer<Vec<u8>> for Hs256 {
 }
 
 impl Verifier<Vec<u8>> for Hs256 {
-    /// In constant time.
+    /// Compares in constant time.
     fn verify(&self, message: &[u8], given: &Vec<u8>) -> Result<(), signature::Error> {
         let mac = self.0.clone().chain_update(message);
         mac.verify_slice(given).map_err(|_| signature::Error::new())
@@ -80,7 +81,7 @@ mod tests {
     #[test]
     fn it_signs_as_everybody_does() {
         install();
-        // The example that comes with every description of the format.
+        // The well-known JWT example.
         let message = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.eyJzdWIiOiIxMjM0NTY3ODkwIiwibmFtZSI6Ikpv\
                        aG4gRG9lIiwiaWF0IjoxNTE2MjM5MDIyfQ";
         let key = EncodingKey::from_secret(b"your-256-bit-secret");

@@ -1,22 +1,22 @@
-//! Passwords of private rooms as the log knows them: hashed with a salt of their own, under a key that only the shells
-//! have. Who reads a backup learns none.
+//! Hashing of private room passwords for the Raft log. Each password has its own salt, and the key is kept outside the
+//! state machine, so a backup reveals no passwords.
 
 use rand::RngCore;
 use serverv2_machine::{CodeHash, Password};
 
 use super::codes::CodeKey;
 
-/// Keeps this use of the key apart from codes, which begin with their purpose.
+/// Domain separation label. It distinguishes these hashes from those of codes, whose input starts with their purpose.
 const USE: &str = "private room";
 
-/// A password that a host has given.
+/// Hashes the password chosen by a room's host, with a new random salt.
 pub(crate) fn set(key: &CodeKey, text: &str) -> Password {
     let mut salt = [0; 16];
     rand::rng().fill_bytes(&mut salt);
     Password { salt, hash: hash(key, &salt, text) }
 }
 
-/// A password that somebody gives at the door, to be compared with the one that has this salt.
+/// Hashes a password submitted to join a room, for comparison with the stored hash that uses `salt`.
 pub(crate) fn hash(key: &CodeKey, salt: &[u8; 16], text: &str) -> CodeHash {
     key.sign(&[USE.as_bytes(), b"\n", salt, text.as_bytes()])
 }

@@ -1,8 +1,9 @@
-//! Tokens as texts: signed with one secret, accepted with that one or the one before (contract 2).
+//! JWT encoding and verification. Tokens are signed with the current secret, and verified with the current or the
+//! previous one (contract 2).
 //!
-//! The algorithm is HS256 and no other, whatever a token's header says. A refresh token is no access
-//! token and the other way round, unlike at the existing server. A token without an id that could be
-//! ours, as others may have made it with the same secret, is known by a hash of its text.
+//! The algorithm is always HS256, regardless of a token's header. Unlike in the Node server, refresh tokens and access
+//! tokens are not interchangeable. Other services may sign tokens with the same secret. If such a token has no id in
+//! this server's format, it is identified by a hash of its text.
 
 use jsonwebtoken::{Algorithm, DecodingKey, EncodingKey, Header, Validation, decode, encode};
 use serde::{Deserialize, Serialize};
@@ -16,48 +17,48 @@ mod pass;
 
 pub(crate) use pass::{Pass, Role};
 
-/// Longest token that is looked at, bytes; ours are about 400.
+/// Maximum token length, in bytes. This server's tokens have about 400.
 pub(crate) const TOKEN_LEN_MAX: usize = 4096;
 /// The `type` of a refresh token; access tokens have none.
 const REFRESH: &str = "refresh";
 
-/// Signs tokens and reads them.
+/// Keys for signing and verifying tokens.
 pub struct TokenKeys {
     signing: EncodingKey,
     accepted: Vec<DecodingKey>,
     validation: Validation,
 }
 
-/// A token that can't be accepted, whatever the log says of it.
+/// Error returned for a token that is invalid or expired, regardless of revocation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not a valid token, or expired")]
+#[error("the token is invalid or expired")]
 pub struct BadToken;
 
-/// What a good token says.
+/// Claims of a verified token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claims {
-    /// Whose it is.
+    /// The player to whom the token was issued.
     pub player: PlayerId,
-    /// Its id.
+    /// Token id.
     pub token: TokenId,
-    /// How long it is valid still, milliseconds.
+    /// Remaining lifetime, in milliseconds.
     pub remaining_ms: u64,
-    /// Whether the player was registered when it was given.
+    /// Whether the player was registered when the token was issued.
     pub registered: bool,
-    /// The player's e-mail address when it was given.
+    /// The player's email address when the token was issued.
     pub email: Option<String>,
 }
 
-/// Two signed tokens.
+/// A signed access token and refresh token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedPair {
-    /// For acting as the player.
+    /// Access token, which authenticates the player.
     pub access: String,
-    /// For the next pair.
+    /// Refresh token, which is exchanged for the next pair.
     pub refresh: String,
 }
 
-/// All claims there may be; others are ignored.
+/// Claims read from a token. Any others are ignored.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Read {
@@ -95,13 +96,13 @@ struct Refresh<'a> {
 }
 
 impl TokenKeys {
-    /// Signs with `secret`. Tokens signed with `others` are accepted too, so that a secret can be
-    /// exchanged without logging anybody out.
+    /// Creates keys that sign with `secret`. Tokens signed with `others` are also accepted, so that the secret can be
+    /// rotated without logging players out.
     pub fn new<'a>(secret: &'a Secret, others: impl IntoIterator<Item = &'a Secret>) -> Self {
         crypto::install();
         let key = |secret: &Secret| DecodingKey::from_secret(secret.reveal().as_bytes());
         let mut validation = Validation::new(Algorithm::HS256);
-        // Looked at below, against a time that tests can choose; nobody else's claims matter here.
+        // Expiry is checked below, against a time that tests can control. Other standard claims are irrelevant here.
         validation.validate_exp = false;
         validation.validate_aud = false;
         validation.required_spec_claims.clear();
@@ -112,7 +113,7 @@ impl TokenKeys {
         }
     }
 
-    /// The tokens that the log has given.
+    /// Signs a token pair issued by the state machine.
     pub fn sign(&self, Issued { player, pair }: &Issued) -> SignedPair {
         let Player { id, email, .. } = player;
         let TokenPair { access, refresh, issued_s, access_expires_s, refresh_expires_s } = pair;
@@ -135,12 +136,12 @@ impl TokenKeys {
         }
     }
 
-    /// Reads an access token at this moment, milliseconds since 1970.
+    /// Verifies an access token at `now_ms`, in milliseconds since the Unix epoch.
     pub fn access(&self, text: &str, now_ms: u64) -> Result<Claims, BadToken> {
         self.read(text, now_ms, None)
     }
 
-    /// Reads a refresh token at this moment, milliseconds since 1970.
+    /// Verifies a refresh token at `now_ms`, in milliseconds since the Unix epoch.
     pub fn refresh(&self, text: &str, now_ms: u64) -> Result<Claims, BadToken> {
         self.read(text, now_ms, Some(REFRESH))
     }
@@ -167,7 +168,7 @@ impl TokenKeys {
 
     fn signed(&self, claims: &impl Serialize) -> String {
         encode(&Header::new(Algorithm::HS256), claims, &self.signing)
-            .expect("our claims are plain values, and any secret makes a key")
+            .expect("the claims are serialisable and any secret is a valid key")
     }
 }
 

@@ -1,15 +1,15 @@
-//! Passwords that stand in a file of their own, `~/.pgpass`: a line for each server, as
-//! `HOST:PORT:DATABASE:USER:PASSWORD`, where `*` means any.
+//! Reader for the PostgreSQL password file, `~/.pgpass`. Each line has the form `HOST:PORT:DATABASE:USER:PASSWORD`,
+//! where `*` matches any value.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
 use crate::text;
 
-/// Some ten thousand lines.
+/// Maximum file size, enough for about ten thousand lines.
 pub(crate) const BYTES_MAX: u64 = 1 << 20;
 
-/// The password of the first line that fits, if there is such a file.
+/// Returns the password from the first matching line, if the file exists.
 pub(super) fn password(
     file: Option<&str>,
     [host, port]: [&str; 2],
@@ -22,18 +22,18 @@ pub(super) fn password(
     if about.permissions().mode() & 0o077 != 0 {
         let file = file.display();
         warnings
-            .push(format!("others may read {file}: its passwords are not used until chmod 600"));
+            .push(format!("{file} is accessible to other users: its passwords are ignored until you run chmod 600 on it"));
         return None;
     }
     let text = match text::file::read(&file, BYTES_MAX) {
         Ok(text) => text,
         Err(why) => {
             warnings
-                .push(format!("{}, the file of passwords, can't be read: {why}", file.display()));
+                .push(format!("cannot read the password file {}: {why}", file.display()));
             return None;
         }
     };
-    // The socket of this machine is called so there.
+    // In the password file, `localhost` matches Unix sockets.
     let host = if host.starts_with('/') { "localhost" } else { host };
     let user = user.map(str::to_owned).or_else(|| std::env::var("USER").ok()).unwrap_or_default();
     let wanted = [host, port, database.unwrap_or(&user), &user];

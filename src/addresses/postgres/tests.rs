@@ -1,4 +1,4 @@
-//! Connection strings of many kinds.
+//! Tests for connection string parsing.
 
 use super::*;
 
@@ -87,7 +87,7 @@ fn parameters_of_others_are_left_out_and_unknown_ones_named() {
         of("postgres://ann@db.example/game?pgbouncer=true&connection_limit=1&schema=public");
     assert!(target.warnings.is_empty(), "{:?}", target.warnings);
     let target = of("postgres://ann@db.example/game?sslcrl=secret&schema=other&sslmode=require");
-    assert_eq!(target.warnings, ["these parameters mean nothing here: schema, sslcrl"]);
+    assert_eq!(target.warnings, ["ignoring unsupported parameters: schema, sslcrl"]);
     assert_eq!(of("postgres://ann@db.example/game?ssl=true").tls.mode, Mode::Require);
 }
 
@@ -110,7 +110,7 @@ fn what_is_no_connection_string_is_refused_with_what_to_do() {
         ("postgres://ann@db.example/game?sslmode=sometimes", "verify-ca"),
         ("postgres://ann@db.example/game?sslmode", "postgres://USER"),
         ("postgres://ann:[YOUR-PASSWORD]@db.example/game", "[YOUR-PASSWORD]"),
-        ("postgres://ann@a,b/game?port=1,2,3", "as many"),
+        ("postgres://ann@a,b/game?port=1,2,3", "same number"),
         ("postgres://ann@a,b/game?target_session_attrs=standby", "read-write"),
         ("postgres://ann@db.example/game?sslcert=a.pem", "sslkey"),
     ] {

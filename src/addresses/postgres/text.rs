@@ -1,15 +1,15 @@
-//! The parts of a connection string, by the names that they have as parameters.
+//! Splits a connection URL into its parts, keyed by parameter name.
 
 use std::collections::BTreeMap;
 
 const SCHEMES: [&str; 2] = ["postgres://", "postgresql://"];
-const FORM: &str = "it must look like postgres://USER:PASSWORD@HOST:PORT/DATABASE";
+const FORM: &str = "expected the format postgres://USER:PASSWORD@HOST:PORT/DATABASE";
 
-/// Takes a string apart. A problem shows nothing of it.
+/// Splits a connection URL into parameters. Errors never quote the input.
 pub(super) fn parts(text: &str) -> Result<BTreeMap<String, String>, String> {
     let rest = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme)).ok_or(FORM)?;
-    // A password may hold anything, `@` and `/` too, and an address little: the account ends at the first `@`
-    // behind which there is nothing but an address.
+    // A password may contain any character, including `@` and `/`, while the syntax of an address is restricted. The
+    // credentials therefore end at the first `@` that is followed by a valid address.
     let ends = rest.match_indices('@').map(|(at, _)| (Some(&rest[..at]), &rest[at + 1..]));
     let mut ways = std::iter::once((None, rest)).chain(ends);
     let found = ways.find_map(|(account, address)| Some((account, address_parts(address)?)));
@@ -29,7 +29,7 @@ pub(super) fn parts(text: &str) -> Result<BTreeMap<String, String>, String> {
     Ok(parts)
 }
 
-/// `HOST:PORT,HOST:PORT/DATABASE?NAME=VALUE&NAME=VALUE`, each part of which may be missing.
+/// Parses `HOST:PORT,HOST:PORT/DATABASE?NAME=VALUE&NAME=VALUE`. Every part is optional.
 fn address_parts(text: &str) -> Option<BTreeMap<String, String>> {
     let (place, query) = text.split_once('?').unwrap_or((text, ""));
     let (servers, database) = place.split_once('/').unwrap_or((place, ""));
@@ -69,7 +69,8 @@ fn address_parts(text: &str) -> Option<BTreeMap<String, String>> {
     Some(parts)
 }
 
-/// Without percent-encoding. A text in which not each `%` begins a pair of digits was never encoded.
+/// Percent-decodes `text`. If any `%` is not followed by two hex digits, the text is assumed to be unencoded and is
+/// returned unchanged.
 fn decoded(text: &str) -> String {
     let mut bytes = Vec::with_capacity(text.len());
     let mut rest = text.as_bytes();

@@ -1,14 +1,14 @@
-//! What a connection string says of encryption.
+//! TLS options of a connection string.
 
 use std::path::PathBuf;
 
-/// What `sslmode` may be.
+/// Value of `sslmode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     Disable,
-    /// With TLS only if the server wants it.
+    /// Use TLS only if the server requires it.
     Allow,
-    /// Without TLS only if there is none.
+    /// Use TLS unless the server does not support it.
     Prefer,
     Require,
     VerifyCa,
@@ -28,25 +28,25 @@ impl Mode {
         })
     }
 
-    /// Whether nothing may be sent in the clear.
+    /// Whether plaintext connections are forbidden.
     pub(crate) fn must_encrypt(self) -> bool {
         self == Self::Require || self.must_verify()
     }
 
-    /// Whether somebody must vouch for the server.
+    /// Whether the server certificate must be verified against a CA.
     pub(crate) fn must_verify(self) -> bool {
         matches!(self, Self::VerifyCa | Self::VerifyFull)
     }
 }
 
-/// Who may vouch for a server.
+/// Source of the CA certificates used to verify the server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Authorities {
-    /// Whom this machine trusts.
+    /// The system trust store.
     System,
-    /// The certificates in a file.
+    /// A certificate file.
     File(PathBuf),
-    /// These certificates, as a variable may hold them.
+    /// Inline PEM certificates, for example from an environment variable.
     Given(String),
 }
 
@@ -60,13 +60,13 @@ impl Authorities {
     }
 }
 
-/// What a connection string asks for.
+/// TLS options requested by a connection string.
 #[derive(Clone, Debug)]
 pub(crate) struct Wish {
     pub(crate) mode: Mode,
     pub(crate) authorities: Option<Authorities>,
-    /// The files of our own certificate and its key.
+    /// Paths of the client certificate and its key.
     pub(crate) client: Option<(String, String)>,
-    /// Whether TLS begins without asking first.
+    /// Whether to start the TLS handshake directly, without negotiating it first.
     pub(crate) is_direct: bool,
 }

@@ -1,32 +1,32 @@
-//! Passes for the console: signed like tokens, and good for nothing else.
+//! Console tokens. They are signed like player tokens, but are only valid for the console.
 
 use jsonwebtoken::decode;
 use serde::{Deserialize, Serialize};
 
 use super::{BadToken, TOKEN_LEN_MAX, TokenKeys};
 
-/// The `type` of a pass; tokens of players have others.
+/// The `type` claim of a console token, which no player token has.
 const CONSOLE: &str = "console";
 
-/// What somebody may do at the console.
+/// Permission level in the console.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Role {
-    /// Look.
+    /// Read-only access.
     Viewer,
-    /// Look and act.
+    /// May also perform actions.
     Operator,
 }
 
-/// Who may come in, and until when.
+/// Claims of a console token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Pass {
     #[serde(rename = "type")]
     kind: String,
     pub(crate) role: Role,
-    /// For the log.
+    /// User name, for the logs.
     pub(crate) name: String,
-    /// Seconds since 1970.
+    /// Expiry time, in seconds since the Unix epoch.
     pub(crate) exp: u64,
 }
 
@@ -37,12 +37,12 @@ impl Pass {
 }
 
 impl TokenKeys {
-    /// A pass as a text.
+    /// Signs a console token.
     pub(crate) fn sign_pass(&self, pass: &Pass) -> String {
         self.signed(pass)
     }
 
-    /// Reads a pass at this moment, milliseconds since 1970.
+    /// Verifies a console token at `now_ms`, in milliseconds since the Unix epoch.
     pub(crate) fn pass(&self, text: &str, now_ms: u64) -> Result<Pass, BadToken> {
         if text.len() > TOKEN_LEN_MAX {
             return Err(BadToken);
