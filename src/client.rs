@@ -1,5 +1,5 @@
-//! The smallest client that speaks the contract: REST over HTTP, Socket.IO over a websocket
-//! (contract 3.1 lists the frames). The demo and the bots play by it.
+//! A minimal client for the wire protocol: REST over HTTP and Socket.IO over a WebSocket (section 3.1 of the contract
+//! lists the frames). Used by the demo and the bots.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -15,18 +15,18 @@ use tokio::sync::{mpsc, oneshot};
 use tokio_tungstenite::tungstenite::Message;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// Longest wait for any one answer.
+/// Timeout for a single response.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Events one client may have unread; a demo battle has a few hundred.
+/// Maximum number of unread events per client. A demo battle produces a few hundred.
 const EVENTS_MAX: usize = 4_096;
 
-/// Why something could not be had.
+/// Error returned by a client operation.
 #[derive(Debug, thiserror::Error)]
 #[error("{doing}: {reason}")]
 pub(crate) struct ClientError {
-    /// What was being done.
+    /// The operation that failed.
     pub(crate) doing: &'static str,
-    /// What went wrong.
+    /// The cause of the failure.
     pub(crate) reason: String,
 }
 
@@ -36,23 +36,23 @@ impl ClientError {
     }
 }
 
-/// One request with a JSON body; the answer's `data`.
+/// Sends a request with a JSON body and returns the response's `data`.
 pub(crate) async fn rest(method: &str, url: &str, body: &Json) -> Result<Json, ClientError> {
     let mut answer = exchange(method, url, body.to_string()).await?;
     if answer["success"] != true {
-        return Err(ClientError::failed("ask over REST")(&answer));
+        return Err(ClientError::failed("send a REST request")(&answer));
     }
     Ok(answer["data"].take())
 }
 
-/// One question; its whole answer.
+/// Sends a GET request and returns the whole response body.
 pub(crate) async fn get(url: &str) -> Result<Json, ClientError> {
     exchange("GET", url, String::new()).await
 }
 
 async fn exchange(method: &str, url: &str, body: String) -> Result<Json, ClientError> {
     let failed = |reason: &dyn std::fmt::Display| {
-        ClientError::failed("ask over REST")(&format!("{method} {url}: {reason}"))
+        ClientError::failed("send a REST request")(&format!("{method} {url}: {reason}"))
     };
     let request = hyper::Request::builder()
         .method(method)
@@ -77,21 +77,22 @@ pub(crate) struct Socket {
     acks: Acks,
     next_ack: u64,
     events: mpsc::Receiver<(String, Json)>,
-    /// Set when the connection is gone, and all answers with it.
+    /// Cancelled when the connection is lost, after which no pending ack can arrive.
     lost: CancellationToken,
-    /// Ends the connection with this value.
+    /// Closes the connection on drop.
     _open: DropGuard,
 }
 
 impl Socket {
-    /// Connects by websocket, with a token if there is one; returns once the namespace is confirmed.
+    /// Connects over a WebSocket, with an optional token. Returns once the server has confirmed the namespace
+    /// connection.
     pub(crate) async fn connect(
         base: &str,
         (player, session): (&str, &str),
         token: Option<&str>,
     ) -> Result<Self, ClientError> {
-        let failed = ClientError::failed("connect by websocket");
-        let host = base.strip_prefix("http://").ok_or_else(|| failed(&"no http address"))?;
+        let failed = ClientError::failed("connect over WebSocket");
+        let host = base.strip_prefix("http://").ok_or_else(|| failed(&"not an http:// URL"))?;
         let query = format!("playerId={player}&sessionId={session}&EIO=4&transport=websocket");
         let url = format!("ws://{host}/socket.io/?{query}");
         let (stream, _) = tokio_tungstenite::connect_async(url).await.map_err(|e| failed(&e))?;
@@ -155,7 +156,7 @@ impl Socket {
         payload: Option<&Json>,
     ) -> Result<Json, ClientError> {
         let failed = |reason: &dyn std::fmt::Display| {
-            ClientError::failed("ask over the websocket")(&format!("{event}: {reason}"))
+            ClientError::failed("send a Socket.IO request")(&format!("{event}: {reason}"))
         };
         let (answer, answered) = oneshot::channel();
         let ack = self.next_ack;
@@ -175,18 +176,18 @@ impl Socket {
         Ok(answer["data"].take())
     }
 
-    /// The next event that is not a heartbeat, however long that takes; `None` once the connection is lost.
+    /// Returns the next event other than a heartbeat, without a timeout. Returns `None` once the connection is lost.
     pub(crate) async fn next_event(&mut self) -> Option<(String, Json)> {
         self.events.recv().await
     }
 
-    /// The next event that is not a heartbeat; `None` once the connection is lost.
+    /// Returns the next event other than a heartbeat, or `None` once the connection is lost. Fails on timeout.
     pub(crate) async fn event_or_loss(&mut self) -> Result<Option<(String, Json)>, ClientError> {
         let failed = ClientError::failed("wait for an event");
         tokio::time::timeout(PATIENCE, self.events.recv()).await.map_err(|e| failed(&e))
     }
 
-    /// The next event that is not a heartbeat.
+    /// Returns the next event other than a heartbeat. Fails on timeout or if the connection is lost.
     pub(crate) async fn event(&mut self) -> Result<(String, Json), ClientError> {
         let event = self.event_or_loss().await?;
         event.ok_or_else(|| ClientError::failed("wait for an event")(&"the connection was lost"))
@@ -220,12 +221,12 @@ fn receive(
         && let Ok(Json::Array(mut all)) = serde_json::from_str(arguments)
         && let Some(name) = all.first().and_then(Json::as_str).map(str::to_owned)
     {
-        // Nobody reads any more: the demo is over.
+        // If the channel is full or closed, events are no longer being read: the demo is over.
         let _ = deliver.try_send((name, all.get_mut(1).map(Json::take).unwrap_or_default()));
     }
 }
 
-/// The strongest skill that is offered; among choices of no power, a switch is better than nothing. Nobody gives up.
+/// Picks the choice with the most powerful skill. Among choices without power, prefers a switch. Never surrenders.
 pub(crate) fn strongest<'a>(choices: &'a Json, state: &Json) -> Option<&'a Json> {
     let power = |choice: &Json| {
         let skills = list(&state["players"])
@@ -239,7 +240,7 @@ pub(crate) fn strongest<'a>(choices: &'a Json, state: &Json) -> Option<&'a Json>
     choosable.max_by(|a, b| power(a).total_cmp(&power(b)).then_with(|| rank(a).cmp(&rank(b))))
 }
 
-/// The parts of a JSON array; none of anything else.
+/// Iterates over the elements of a JSON array. Yields nothing for other values.
 pub(crate) fn list(value: &Json) -> impl Iterator<Item = &Json> {
     value.as_array().into_iter().flatten()
 }

@@ -1,7 +1,6 @@
-//! `serverv2 backup`, `restore`, and of `serverv2 cluster` what changes its life: `recover`, `upgrade`,
-//! `activate-pack`.
+//! The `backup` and `restore` commands, and the `cluster` subcommands `recover`, `upgrade` and `activate-pack`.
 //!
-//! `recover` and `restore` work on a folder on which no node runs; its lock keeps them off otherwise.
+//! `recover` and `restore` work offline. The data directory's lock prevents them from running while a node uses it.
 
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
@@ -39,63 +38,63 @@ fn path(id: &'static str, flag: &'static str, help: &'static str) -> Arg {
 }
 
 pub(super) fn backup_command() -> Command {
-    let to = path(TO, "to", "The file to make; one that is there is not overwritten.");
+    let to = path(TO, "to", "File to create. An existing file is not overwritten.");
     operate::with_target(
         Command::new("backup")
-            .about("Back the whole state of a running cluster up to one file, through any of its nodes")
+            .about("Back up the whole state of a running cluster to one file, through any of its nodes")
             .arg(to),
     )
 }
 
 pub(super) fn restore_command() -> Command {
-    let from = path(FROM, "from", "The backup.");
+    let from = path(FROM, "from", "Backup file to restore.");
     let node = Arg::new(NODE_ID)
         .long("node-id")
         .value_name("NUMBER")
-        .help("The id of the node that will run on the folder.\n[env: NODE_ID] [default: 1]");
+        .help("Id of the node that will use the data directory.\n[env: NODE_ID] [default: 1]");
     let peers = Arg::new(PEERS)
         .long("peers")
         .value_name("LIST")
         .help(
-            "As the node will be started with: it says where others will reach this node.\n[env: PEERS]",
+            "Peer list that the node will be started with. It gives the node's own peer address.\n[env: PEERS]",
         );
     operate::with_folder(
         Command::new("restore")
-            .about("Make a new data folder of a backup: the first node of a new cluster")
+            .about("Restore a backup into a new data directory, as the first node of a new cluster")
             .args([from, node, peers]),
     )
 }
 
-/// The commands of `serverv2 cluster` that are made here.
+/// Returns the `serverv2 cluster` subcommands defined in this module.
 pub(super) fn cluster_commands() -> [Command; 3] {
     let sure = Arg::new(LOSE_THE_OTHERS).long("lose-the-others").action(ArgAction::SetTrue).help(
-        "Do it. Nodes of the former cluster are shut out for ever, and what only they had is lost. \
-         Without this flag it is said what would be done.",
+        "Perform the recovery. The other nodes of the old cluster are permanently excluded, and data that only \
+         they had is lost. Without this flag, the command is a dry run.",
     );
     let pack = Arg::new(PACK).value_name("PACK").required(true).help(
-        "The pack's id as its pack.json has it, or the beginning of its digest where two have the same id.",
+        "The pack's id from its pack.json, or a prefix of its digest if two packs have the same id.",
     );
     [
         operate::with_folder(
             Command::new("recover")
                 .about(
-                    "Make a cluster of one out of a survivor's data folder, when most nodes are lost for \
-                     ever. The node must be stopped",
+                    "Turn a surviving node's data directory into a single-node cluster after a majority of nodes \
+                     is permanently lost. The node must be stopped",
                 )
                 .arg(sure),
         ),
         operate::with_target(Command::new("upgrade").about(
-            "Switch on what the running version brings, once all nodes run it; no older one can join then",
+            "Raise the feature level once all nodes run the new version; older versions can no longer join",
         )),
         operate::with_target(
             Command::new("activate-pack")
-                .about("Play new battles with this pack: data that all nodes have loaded, or rules that one has")
+                .about("Use this pack for new battles: a data pack must be loaded on all nodes, scripted rules on one")
                 .arg(pack),
         ),
     ]
 }
 
-/// Runs one of [`cluster_commands`]; `None` if it is another one.
+/// Runs one of the [`cluster_commands`]. Returns `None` for any other subcommand.
 pub(super) fn cluster(name: &str, flags: &ArgMatches) -> Option<ExitCode> {
     Some(match name {
         "recover" => recover(flags),
@@ -113,13 +112,13 @@ async fn upgrade(target: &Target, flags: &ArgMatches) -> Result<(), ControlError
     if was == is {
         told(
             flags,
-            &format!("the behaviour level is {is} already, the highest one of this version"),
+            &format!("the feature level is already {is}, the highest that this version supports"),
         );
     } else {
         told(
             flags,
             &format!(
-                "the behaviour level was {was} and is {is}: nodes of older versions are refused"
+                "raised the feature level from {was} to {is}: nodes running older versions are now refused"
             ),
         );
     }
@@ -134,7 +133,7 @@ async fn activate_pack(target: &Target, flags: &ArgMatches) -> Result<(), Contro
         node.ask(Method::POST, "/v1/packs/activate", &wanted, target.timeout).await?;
     told(
         flags,
-        &format!("new battles are played with {}; running ones keep their pack", active.pack),
+        &format!("new battles use {}; running battles keep their pack", active.pack),
     );
     Ok(())
 }
@@ -143,19 +142,21 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
     let to = flags.get_one::<PathBuf>(TO).cloned().unwrap_or_default();
     let failed = |error: &dyn std::fmt::Display| {
         ControlError::Broken(format!(
-            "write {}: {error}; check the folder, the right to it and its free space, or name another file with --to",
+            "write {}: {error}; check the directory, its permissions and its free space, or choose another file \
+             with --to",
             to.display()
         ))
     };
     if to.exists() {
         let text = format!(
-            "write {}: it is there already, and was not touched: name another file",
+            "write {}: the file already exists and was left unchanged: choose another file",
             to.display()
         );
         return Err(ControlError::Broken(text));
     }
     let mut node = target.node().await?;
-    // Beside it, so that it can be given its name; by process, so that two don't meet.
+    // The temporary file is in the target's directory so that it can be hard-linked. The pid keeps concurrent backups
+    // apart.
     let mut unfinished = to.clone().into_os_string();
     unfinished.push(format!(".{}.unfinished", std::process::id()));
     let unfinished = Unfinished(PathBuf::from(unfinished));
@@ -168,7 +169,7 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
     drop(progress);
     file.sync_all().map_err(|error| failed(&error))?;
     let about = serverv2_raft::check_backup(&unfinished.0).map_err(|error| failed(&error))?;
-    // Unlike a rename this fails if somebody has made it meanwhile.
+    // Unlike a rename, this fails if the target was created in the meantime.
     fs::hard_link(&unfinished.0, &to).map_err(|error| failed(&error))?;
     drop(unfinished);
     let folder =
@@ -179,12 +180,12 @@ pub(super) async fn backup(target: &Target, flags: &ArgMatches) -> Result<(), Co
     Ok(())
 }
 
-/// A file that goes when this is dropped.
+/// A temporary file that is deleted on drop.
 struct Unfinished(PathBuf);
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // It is named so that anybody may remove it.
+        // If this fails, the `.unfinished` suffix shows that the file is safe to delete.
         let _ = fs::remove_file(&self.0);
     }
 }
@@ -193,7 +194,7 @@ fn tell(about: &BackupAbout) -> String {
     let BackupAbout { cluster_name, node, index, level, wall_ms, .. } = about;
     let when = zulu(WallTime(*wall_ms));
     format!(
-        "cluster {cluster_name:?} as of {when} (node {node}, index {index}, behaviour level {level})"
+        "cluster {cluster_name:?} as of {when} (node {node}, index {index}, feature level {level})"
     )
 }
 
@@ -220,7 +221,7 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
             told(
                 flags,
                 &format!(
-                    "{} is the data folder of node {node}, the only node of a new cluster: {}",
+                    "{} is the data directory of node {node}, the only node of a new cluster: {}",
                     folder.display(),
                     tell(&about)
                 ),
@@ -231,7 +232,7 @@ pub(super) fn restore(flags: &ArgMatches) -> ExitCode {
     }
 }
 
-/// Where the list says that this node is reached; nowhere if there is no list.
+/// Returns the node's address from the peer list, or an empty string if the list is empty.
 fn address_of(node: u64, peers: &BTreeMap<u64, String>) -> Result<String, String> {
     match peers.get(&node) {
         Some(address) => Ok(address.clone()),
@@ -239,7 +240,7 @@ fn address_of(node: u64, peers: &BTreeMap<u64, String>) -> Result<String, String
         None => {
             let listed: Vec<_> = peers.iter().map(|(id, at)| format!("{id}={at}")).collect();
             Err(format!(
-                "PEERS lists no node {node}: {}. Correct it, or name the node with --node-id",
+                "PEERS lists no node {node}: {}. Correct the list, or set the node id with --node-id",
                 listed.join(",")
             ))
         }
@@ -258,10 +259,10 @@ fn recover(flags: &ArgMatches) -> ExitCode {
                 told(
                     flags,
                     &format!(
-                        "Nothing was done. With --lose-the-others this becomes a cluster of one: everything in \
-                     this node's log counts from then on, entries behind {} too, which may not have been \
-                     acknowledged to anybody; what only other nodes had is lost; they are shut out and \
-                     must start on empty folders under new ids.",
+                        "Nothing was changed. With --lose-the-others this node becomes a single-node cluster. \
+                         Every entry in its Raft log is then committed, including entries after index {}, which \
+                         may never have been acknowledged. Data that only other nodes had is lost. The other nodes \
+                         are excluded and must start with empty data directories and new ids.",
                         standing.committed
                     ),
                 );
@@ -274,7 +275,7 @@ fn recover(flags: &ArgMatches) -> ExitCode {
         Ok((before, after)) => {
             show(flags, "before", &before);
             show(flags, "now", &after);
-            told(flags, "Start it, wipe the others, and add them under new ids.");
+            told(flags, "Start this node, wipe the other nodes, and add them under new ids.");
             ExitCode::SUCCESS
         }
         Err(error) => failed("cluster recover", flags, &error),

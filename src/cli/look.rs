@@ -1,4 +1,4 @@
-//! `serverv2 room|player|queue|battle …`: who plays, who waits, and what has happened, asked of any node.
+//! The `room`, `player`, `queue` and `battle` commands, which inspect and manage game state through any node.
 
 use std::collections::HashMap;
 use std::process::ExitCode;
@@ -21,14 +21,14 @@ const SEARCH: &str = "SEARCH";
 const STATE: &str = "STATE";
 const LIMIT: &str = "LIMIT";
 const OFFSET: &str = "OFFSET";
-/// Characters that a part of an address may have as they are.
+/// Characters to percent-encode in a URL path segment: all but ASCII letters, digits, `-` and `_`.
 const PLAIN: &percent_encoding::AsciiSet =
     &percent_encoding::NON_ALPHANUMERIC.remove(b'-').remove(b'_');
 
-/// The four commands.
+/// Returns the `room`, `player`, `queue` and `battle` commands.
 pub(super) fn commands() -> [Command; 4] {
     let id = |what: &'static str| {
-        // One id in some begins so.
+        // Ids can start with a hyphen.
         Arg::new(ID).value_name("ID").required(true).allow_hyphen_values(true).help(what)
     };
     let whole = |name: &'static str, about: &'static str| {
@@ -39,27 +39,27 @@ pub(super) fn commands() -> [Command; 4] {
         .value_name("NUMBER")
         .value_parser(value_parser!(u64).range(1..=200))
         .default_value("50")
-        .help("Rows at most.");
+        .help("Maximum number of rows.");
     let offset = Arg::new(OFFSET)
         .long("offset")
         .value_name("NUMBER")
         .value_parser(value_parser!(u64))
         .default_value("0")
-        .help("Rows to skip.");
-    let whom = "The player's id, or a name that nobody else has.";
+        .help("Number of rows to skip.");
+    let whom = "The player's id, or their name if it is unique.";
     [
-        whole("room", "See the rooms in which battles are fought, or close one")
+        whole("room", "List, show or close battle rooms")
             .subcommand(with_target(
-                Command::new("list").about("List rooms, the newest first").arg(limit.clone()).arg(
+                Command::new("list").about("List rooms, newest first").arg(limit.clone()).arg(
                     Arg::new(STATE)
                         .long("state")
                         .value_parser(["live", "ended"])
-                        .help("Only such rooms."),
+                        .help("List only rooms in this state."),
                 ),
             ))
             .subcommand(with_target(
                 Command::new("show")
-                    .about("Show one room with all that has happened in its battle")
+                    .about("Show a room and all messages of its battle")
                     .arg(id("The room's id.")),
             ))
             .subcommand(with_target(
@@ -67,15 +67,15 @@ pub(super) fn commands() -> [Command; 4] {
                     .about("End a room's battle now, without a winner")
                     .arg(id("The room's id.")),
             )),
-        whole("player", "See, find, disconnect and erase players, or keep two apart")
+        whole("player", "List, show, disconnect, block, export or erase players")
             .subcommand(with_target(
-                Command::new("list").about("List who is connected, or whose name has a part").args(
+                Command::new("list").about("List connected players, or search players by name").args(
                     [
                         limit.clone(),
                         Arg::new(SEARCH)
                             .long("search")
                             .value_name("TEXT")
-                            .help("Players with this in their names, connected or not."),
+                            .help("List players whose name contains this text, connected or not."),
                     ],
                 ),
             ))
@@ -87,33 +87,33 @@ pub(super) fn commands() -> [Command; 4] {
             .subcommand(with_target(
                 Command::new("kick")
                     .about(
-                        "Disconnect a player everywhere; his client does not come back by itself",
+                        "Disconnect all sessions of a player; their client does not reconnect automatically",
                     )
                     .arg(id(whom)),
             ))
             .subcommands(player::blocks(&id(whom)))
             .subcommands(personal::commands(&id(whom))),
-        whole("queue", "See who waits for a match, how long, and why")
-            .subcommand(with_target(Command::new("list").about("List who waits, the oldest first")))
+        whole("queue", "Inspect the matchmaking queue")
+            .subcommand(with_target(Command::new("list").about("List waiting players, longest wait first")))
             .subcommand(with_target(
-                Command::new("show").about("Show one player's place in the queue").arg(id(whom)),
+                Command::new("show").about("Show a player's tickets in the queue").arg(id(whom)),
             ))
             .subcommand(with_target(
                 Command::new("explain")
-                    .about("Say why a player has no opponent yet, and when that may change")
+                    .about("Explain why a player has no opponent yet, and when that may change")
                     .arg(id(whom)),
             )),
-        whole("battle", "See the reports of battles")
+        whole("battle", "List, show or export battle reports")
             .subcommand(with_target(
-                Command::new("list").about("List battles, the newest first").args([limit, offset]),
+                Command::new("list").about("List battles, newest first").args([limit, offset]),
             ))
             .subcommand(with_target(
                 Command::new("show")
-                    .about("Show one battle with all that happened in it")
-                    .arg(id("The battle's id, as `battle list` has it.")),
+                    .about("Show a battle and all its messages")
+                    .arg(id("The battle's id, as shown by `battle list`.")),
             ))
             .subcommand(with_target(export::command(id(
-                "The battle's id, as `battle list` has it.",
+                "The battle's id, as shown by `battle list`.",
             )))),
     ]
 }
@@ -155,7 +155,7 @@ pub(super) fn run(name: &str, flags: &ArgMatches) -> ExitCode {
     })
 }
 
-/// Asks, and prints the answer: as it came, or for people.
+/// Sends a GET request and prints the response, as JSON or as human-readable text.
 async fn show<T: DeserializeOwned + Serialize>(
     target: &Target,
     flags: &ArgMatches,
@@ -201,8 +201,8 @@ async fn one_ticket(target: &Target, flags: &ArgMatches) -> Result<(), ControlEr
     all.tickets.retain(|ticket| ticket.player_id == about.player_id);
     if all.tickets.is_empty() {
         let why = match (&about.ticket, &about.room_id) {
-            (Some(_), _) => "waits, behind those that are shown",
-            (None, Some(_)) => "is not in the queue: a battle goes on",
+            (Some(_), _) => "is in the queue, but beyond the tickets that are listed",
+            (None, Some(_)) => "is not in the queue: a battle is in progress",
             (None, None) => "is not in the queue",
         };
         return Err(ControlError::Broken(format!("{} {why}", about.player_name)));
@@ -210,7 +210,7 @@ async fn one_ticket(target: &Target, flags: &ArgMatches) -> Result<(), ControlEr
     print(flags, &all, queue)
 }
 
-/// The path of what the flags name, below this one.
+/// Appends the percent-encoded `ID` argument to `path`.
 pub(super) fn named(path: &str, flags: &ArgMatches) -> String {
     let id = flags.get_one::<String>(ID).map(String::as_str).unwrap_or_default();
     format!("{path}/{}", percent_encoding::utf8_percent_encode(id, PLAIN))
@@ -235,7 +235,7 @@ fn known<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".to_owned(), |value| value.to_string())
 }
 
-/// How much of all there is.
+/// Formats a count, such as "3 of 10 rooms".
 fn of(shown: usize, total: u64, what: &str) -> String {
     match total {
         0 => format!("no {what}"),
@@ -298,9 +298,9 @@ fn players(all: &Players) -> String {
 
 fn queue(all: &Queue) -> String {
     let head = match all.total {
-        0 => return "nobody waits".to_owned(),
-        1 => "1 player waits".to_owned(),
-        total => of(all.tickets.len(), total as u64, "players wait"),
+        0 => return "no players waiting".to_owned(),
+        1 => "1 player waiting".to_owned(),
+        total => of(all.tickets.len(), total as u64, "players waiting"),
     };
     let rows = all.tickets.iter().map(|ticket| {
         [
@@ -343,7 +343,7 @@ fn battles_of(battles: &[BattleRow]) -> String {
     table(heads, battles.iter().map(row).collect())
 }
 
-/// Each message of a battle on a line of its own, with names for the ids in it.
+/// Formats a battle's messages, one per line, with ids replaced by names.
 fn steps(head: &str, battle: &Json, state: &str) -> String {
     let mut names = HashMap::new();
     let parts = |value: &Json| value.as_array().cloned().unwrap_or_default();
@@ -373,14 +373,14 @@ fn steps(head: &str, battle: &Json, state: &str) -> String {
         [format!("#{}", message["sequenceId"]), kind.to_owned(), data.join(" ")]
     });
     if messages.is_empty() {
-        let why = battle["withoutMessages"].as_str().unwrap_or("no messages are kept, or not yet");
+        let why = battle["withoutMessages"].as_str().unwrap_or("no messages are stored, or none yet");
         return format!("{head}\n\n{why}");
     }
     let lines = lines.map(|[number, kind, data]| format!("{number:<5} {kind:<20} {data}"));
     format!("{head}\n\n{}", lines.collect::<Vec<_>>().join("\n"))
 }
 
-/// A value with names for the ids in it.
+/// Formats a value with ids replaced by names.
 fn named_in(value: &Json, names: &HashMap<String, String>) -> String {
     match value {
         Json::String(text) => names.get(text).unwrap_or(text).clone(),

@@ -1,7 +1,7 @@
-//! Commands to a node that runs: they find it by its data folder and talk to it over its control socket.
+//! Shared code for commands that operate on a running node. They find the node by its data directory and connect to its
+//! control socket.
 //!
-//! What they print is for people, on standard output; why something was not done stands on standard error,
-//! and the exit code is 1 then.
+//! Results are printed to standard output in human-readable form. Errors go to standard error, with exit code 1.
 
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
@@ -20,24 +20,25 @@ use crate::control::running_below;
 use crate::system::output::{complain, say};
 
 pub(super) const DATA_DIR: &str = "DATA_DIR";
-/// Where the data of an installed server is.
+/// Data directory of a server installed from a package.
 const INSTALLED: &str = "/var/lib/serverv2";
 const TIMEOUT: &str = "TIMEOUT";
 const JSON: &str = "JSON";
 
-/// Which node is meant.
+/// The node that a command operates on.
 pub(super) struct Target {
     folder: PathBuf,
-    /// Nobody has named the folder: it is the default.
+    /// Whether the directory is the default because none was specified.
     is_guess: bool,
-    /// The folder of the node that was found: a command has one node, also when that ends.
+    /// Data directory of the node that was found. A command keeps using the same node, even if that node stops.
     found: OnceCell<PathBuf>,
-    /// How long the command may take.
+    /// Timeout for the command.
     pub(super) timeout: Duration,
 }
 
 impl Target {
-    /// Connects to it. Where nobody has named a folder, it is the only node that runs below the usual one.
+    /// Connects to the node. If no directory was specified, falls back to the only node running under the default
+    /// directory.
     pub(super) async fn node(&self) -> Result<Node, ControlError> {
         if let Some(found) = self.found.get() {
             return Node::of(found).await;
@@ -47,7 +48,7 @@ impl Target {
         if let Err(ControlError::Nobody(_)) = node {
             let mut running = running_below(&folder);
             if self.is_guess && running.is_empty() {
-                // As packages install it. One that this user may not operate says so.
+                // Try the packaged server's directory. If this user lacks permission for it, that error is returned.
                 match Node::of(Path::new(INSTALLED)).await {
                     Err(ControlError::Nobody(_)) => {}
                     found => {
@@ -64,53 +65,52 @@ impl Target {
             }
         }
         if node.is_ok() {
-            // Set once: nobody else has been here.
+            // Cannot fail: `found` was empty above.
             let _ = self.found.set(folder);
         }
         node
     }
 }
 
-/// Adds the flags that say which node is meant.
+/// Adds the flags that select the node, and `--timeout`.
 pub(super) fn with_target(command: Command) -> Command {
     let timeout = Arg::new(TIMEOUT)
         .long("timeout")
         .value_name("SECONDS")
         .value_parser(value_parser!(u64).range(1..=3600))
         .default_value("30")
-        .help("How long to wait for the effect.");
+        .help("How long to wait for the command to take effect.");
     with_folder(command).arg(timeout)
 }
 
-/// Adds the flags that say which folder is meant.
+/// Adds the flags that select the data directory, and `--json`.
 pub(super) fn with_folder(command: Command) -> Command {
     let flag = SETTINGS.iter().find(|setting| setting.name == DATA_DIR).map_or("", |it| it.flag);
     let folder = Arg::new(DATA_DIR).long(flag).value_name("FOLDER").help(
-        "The data folder of the node, as it was started with. With `dev --nodes 3`: ./data/node-1 and \
-         so on.\n[env: DATA_DIR] [default: ./data, or the only one below it with which a node runs, else \
-         /var/lib/serverv2]",
+        "Data directory that the node was started with. With `dev --nodes 3`: ./data/node-1 and so on.\n[env: \
+         DATA_DIR] [default: ./data, or its only subdirectory with a running node, otherwise /var/lib/serverv2]",
     );
     let config = Arg::new(CONFIG)
         .long("config")
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .help("The TOML file of settings that the node was started with.");
+        .help("TOML configuration file that the node was started with.");
     command.args([folder, config, json_flag()]).next_line_help(true)
 }
 
-/// The flag of commands that can speak to programs.
+/// Returns the `--json` flag.
 pub(super) fn json_flag() -> Arg {
     Arg::new(JSON).long("json").action(ArgAction::SetTrue).help(
-        "For programs: one JSON object for each thing that is said, errors on standard error as well.",
+        "Print machine-readable output: one JSON object per message, including errors on standard error.",
     )
 }
 
-/// Whether a program asks.
+/// Returns whether `--json` was given.
 pub(super) fn is_json(flags: &ArgMatches) -> bool {
     flags.get_flag(JSON)
 }
 
-/// Says what was done.
+/// Prints a success message.
 pub(super) fn told(flags: &ArgMatches, message: &str) {
     if is_json(flags) {
         say(&serde_json::json!({"success": true, "message": message}).to_string());
@@ -119,7 +119,7 @@ pub(super) fn told(flags: &ArgMatches, message: &str) {
     }
 }
 
-/// Says why something was not done.
+/// Prints an error and returns the failure exit code.
 pub(super) fn failed(name: &str, flags: &ArgMatches, why: &dyn std::fmt::Display) -> ExitCode {
     if is_json(flags) {
         complain(&serde_json::json!({"success": false, "message": why.to_string()}).to_string());
@@ -129,18 +129,18 @@ pub(super) fn failed(name: &str, flags: &ArgMatches, why: &dyn std::fmt::Display
     ExitCode::from(FAILED)
 }
 
-/// The folder that is meant.
+/// Returns the selected data directory.
 pub(super) fn folder(flags: &ArgMatches) -> Result<PathBuf, BadSettings> {
     named(flags).map(|(folder, _)| folder)
 }
 
-/// The same, and whether anybody has named it.
+/// Returns the selected data directory and whether it was set explicitly.
 fn named(flags: &ArgMatches) -> Result<(PathBuf, bool), BadSettings> {
     let (settings, given) = settings(flags, &[DATA_DIR])?;
     Ok((settings.data_dir, given.contains(DATA_DIR)))
 }
 
-/// These settings as the node has them, and which of them were given.
+/// Loads the named settings as the node would. Also returns those that were set explicitly.
 pub(super) fn settings(
     flags: &ArgMatches,
     names: &[&'static str],
@@ -157,7 +157,7 @@ pub(super) fn settings(
     )
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 pub(super) fn command(
     name: &str,
     flags: &ArgMatches,
@@ -171,7 +171,7 @@ pub(super) fn command(
     let failed = |why: &dyn std::fmt::Display| failed(name, flags, why);
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
-        Err(error) => return failed(&format!("start its threads: {error}; {AFTER_LIMIT}")),
+        Err(error) => return failed(&format!("start threads: {error}; {AFTER_LIMIT}")),
     };
     let target = Target { folder, is_guess: !is_named, found: OnceCell::new(), timeout };
     match runtime.block_on(run(&target, flags)) {

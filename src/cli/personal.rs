@@ -1,4 +1,4 @@
-//! `serverv2 player export|erase`: a player's data for himself, and its end.
+//! `serverv2 player export|erase`: exports or erases a player's personal data.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -16,33 +16,33 @@ use crate::system::output::say;
 const OUTPUT: &str = "OUTPUT";
 const YES: &str = "YES";
 
-/// The two commands; `id` is the flag that names the player.
+/// Returns the `export` and `erase` commands. `id` is the argument that identifies the player.
 pub(super) fn commands(id: &Arg) -> [Command; 2] {
     let output = Arg::new(OUTPUT)
         .long("output")
         .short('o')
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .help("Where to write it; no file that is there is written over.\n[default: the player's id with .json]");
+        .help("Output file. An existing file is not overwritten.\n[default: the player's id followed by .json]");
     let yes = Arg::new(YES)
         .long("yes")
         .action(ArgAction::SetTrue)
-        .help("Do it. Without this, the command only says whom it would erase.");
+        .help("Confirm the erasure. Without this flag, the command only shows which player would be erased.");
     [
         with_target(
             Command::new("export")
-                .about("Write all that is known of a player into a file, for himself")
+                .about("Export all data stored about a player to a file, to hand to that player")
                 .args([id.clone(), output]),
         ),
         with_target(
             Command::new("erase")
-                .about("Delete a player with all data; it can't be undone")
+                .about("Delete a player and all their data; this cannot be undone")
                 .args([id.clone(), yes]),
         ),
     ]
 }
 
-/// Writes the file.
+/// Writes the player's data to a file.
 pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = named("/v1/players", flags);
     let about: PlayerAbout =
@@ -60,7 +60,7 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
     let taken = target.node().await?.download(&path, &mut written, target.timeout, |_| ()).await;
     let taken = taken.and_then(|()| written.flush().map_err(failed));
     if let Err(error) = taken {
-        // Half of a file looks like a whole one.
+        // A partial file could be mistaken for a complete one.
         let _ = std::fs::remove_file(&file);
         return Err(error);
     }
@@ -68,7 +68,7 @@ pub(super) async fn export(target: &Target, flags: &ArgMatches) -> Result<(), Co
     Ok(())
 }
 
-/// Erases, or says who it would be.
+/// Erases the player. Without `--yes`, only reports which player would be erased.
 pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), ControlError> {
     let path = named("/v1/players", flags);
     if !flags.get_flag(YES) {
@@ -76,7 +76,7 @@ pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), Con
             target.node().await?.ask(Method::GET, &path, &(), target.timeout).await?;
         let battles = about.stats.as_ref().map_or(0, |stats| stats.battles);
         return Err(ControlError::Broken(format!(
-            "{} ({}), since {}, {battles} battles, would be erased for ever: say --yes",
+            "{} ({}), created {}, {battles} battles, would be erased permanently: confirm with --yes",
             about.player_name, about.player_id, about.created_at
         )));
     }
@@ -90,4 +90,4 @@ pub(super) async fn erase(target: &Target, flags: &ArgMatches) -> Result<(), Con
     Ok(())
 }
 
-const KEPT: &str = "Older backups still have the data: see docs/privacy.md";
+const KEPT: &str = "Older backups still contain the data: see docs/privacy.md";

@@ -1,4 +1,4 @@
-//! One player for people: all about him, why he has no opponent yet, and whom he does not want to meet.
+//! Human-readable output for `player show` and `queue explain`, and the `player block|unblock` commands.
 
 use clap::{Arg, ArgMatches, Command};
 use hyper::Method;
@@ -13,19 +13,19 @@ use crate::system::output::plain;
 
 const OTHER: &str = "OTHER";
 
-/// `player block` and `player unblock`; `id` is the flag that names the player.
+/// Returns the `player block` and `player unblock` commands. `id` is the argument that identifies the player.
 pub(super) fn blocks(id: &Arg) -> [Command; 2] {
     let other = Arg::new(OTHER)
         .value_name("OTHER")
         .required(true)
         .allow_hyphen_values(true)
-        .help("The other player's id, or a name that nobody else has.");
+        .help("The other player's id, or their name if it is unique.");
     let block = |name: &'static str, about: &'static str| {
         with_target(Command::new(name).about(about).args([id.clone(), other.clone()]))
     };
     [
-        block("block", "Have two players paired no longer, as if the first had blocked the other"),
-        block("unblock", "Take a player's block of another one back"),
+        block("block", "Stop matching two players, as if the first had blocked the second"),
+        block("unblock", "Remove a player's block of another player"),
     ]
 }
 
@@ -42,7 +42,7 @@ pub(super) async fn block(
     Ok(())
 }
 
-/// Why a player has no opponent yet.
+/// Formats the explanation of why a player has no opponent yet.
 pub(super) fn explained(found: &Explained) -> String {
     let Explained { player_id, player_name, room_id, tickets } = found;
     let who = format!("{player_name} ({player_id})");
@@ -53,12 +53,12 @@ pub(super) fn explained(found: &Explained) -> String {
     });
     match (tickets.is_empty(), room_id) {
         (false, _) => format!("{who}\n{}", lines.collect::<Vec<_>>().join("\n")),
-        (true, Some(room)) => format!("{who} is not in the queue: a battle goes on in room {room}"),
+        (true, Some(room)) => format!("{who} is not in the queue: a battle is in progress in room {room}"),
         (true, None) => format!("{who} is not in the queue"),
     }
 }
 
-/// All about a player.
+/// Formats a player's details.
 pub(super) fn player(about: &PlayerAbout) -> String {
     let kind = if about.is_registered { "registered" } else { "a guest" };
     let mut text =
@@ -70,10 +70,10 @@ pub(super) fn player(about: &PlayerAbout) -> String {
         );
     }
     if let Some(room) = &about.room_id {
-        text += &format!("\nfights in room {room}");
+        text += &format!("\nis playing in room {room}");
     }
     if let Some(ticket) = &about.ticket {
-        text += &format!("\nwaits for a match since {}", time(ticket.waited_ms));
+        text += &format!("\nhas been waiting for a match for {}", time(ticket.waited_ms));
     }
     if let Some(ban) = &about.ban {
         let until = ban.until.as_ref().map_or_else(String::new, |until| format!(" until {until}"));
@@ -90,7 +90,7 @@ pub(super) fn player(about: &PlayerAbout) -> String {
         text += "\nis not connected";
     } else {
         let rows = about.sessions.iter().map(|session| {
-            let proof = if session.is_proven { "token" } else { "id alone" };
+            let proof = if session.is_proven { "token" } else { "id only" };
             [
                 session.session_id.clone(),
                 session.node.to_string(),
@@ -101,7 +101,7 @@ pub(super) fn player(about: &PlayerAbout) -> String {
         });
         text += &format!(
             "\n\n{}",
-            table(["session", "node", "from", "since", "known by"], rows.collect())
+            table(["session", "node", "from", "since", "auth"], rows.collect())
         );
     }
     if !about.ratings.is_empty() {
@@ -114,7 +114,7 @@ pub(super) fn player(about: &PlayerAbout) -> String {
                 rated.wins.to_string(),
             ]
         });
-        let heads = ["rated by", "rating", "place", "battles", "won"];
+        let heads = ["rule set", "rating", "place", "battles", "won"];
         text += &format!("\n\n{}", table(heads, rows.collect()));
     }
     if !about.battles.is_empty() {

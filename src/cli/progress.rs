@@ -1,5 +1,5 @@
-//! How far a command is, on one line of a terminal that is written again and again. Elsewhere nothing is said: a log wants
-//! no such lines.
+//! A progress line that is redrawn in place on a terminal. Nothing is printed if standard error is not a terminal, to
+//! keep logs clean.
 
 use std::io::IsTerminal as _;
 use std::time::{Duration, Instant};
@@ -8,17 +8,17 @@ use parking_lot::Mutex;
 
 use crate::system::output::say_styled;
 
-/// Pause between two writings.
+/// Minimum interval between redraws.
 const PACE: Duration = Duration::from_millis(200);
-/// What is done sooner needs no line.
+/// Commands that finish within this time show no progress.
 const SILENT_FOR: Duration = Duration::from_millis(500);
 const MIB: f64 = 1_048_576.0;
 
-/// See the module's text.
+/// Progress indicator for a command that transfers bytes.
 pub(super) struct Progress {
     what: &'static str,
     began: Instant,
-    /// When the line was written last; `None` where nobody sees it.
+    /// Time of the last redraw. The outer `Option` is `None` if standard error is not a terminal.
     written: Option<Mutex<Option<Instant>>>,
 }
 
@@ -28,7 +28,7 @@ impl Progress {
         Self { what, began: Instant::now(), written: is_seen.then(Mutex::default) }
     }
 
-    /// So many bytes are done, of so many if that is known.
+    /// Reports the number of bytes done, and the total if it is known.
     pub(super) fn at(&self, done: u64, of: Option<u64>) {
         let Some(written) = &self.written else { return };
         let mut written = written.lock();
@@ -44,7 +44,7 @@ impl Progress {
 }
 
 impl Drop for Progress {
-    /// What comes next begins on a line of its own.
+    /// Clears the progress line so that later output starts on an empty line.
     fn drop(&mut self) {
         if self.written.as_ref().is_some_and(|written| written.lock().is_some()) {
             say_styled("\r\u{1b}[K", true);

@@ -1,5 +1,5 @@
-//! `serverv2 ready`: whether a node takes players now, for health checks where there is no HTTP client, as in a
-//! container.
+//! `serverv2 ready`: checks whether a node is ready to accept players. Meant for health checks where no HTTP client is
+//! available, such as in a container.
 
 use clap::{ArgMatches, Command};
 use hyper::Method;
@@ -11,7 +11,7 @@ use crate::health::State;
 
 pub(super) fn command() -> Command {
     Command::new("ready").about(
-        "Say whether a node takes players, as it does at /ready: exit code 0 if so, else 1. For health checks",
+        "Check whether a node is ready, like /ready: exit code 0 if it is, otherwise 1. For health checks",
     )
 }
 

@@ -1,4 +1,4 @@
-//! `serverv2 rules …`: an author tries the rules in a folder. Nothing of it needs a server.
+//! `serverv2 rules …`: tools for authors to create and test scripted rules. None of them needs a running server.
 
 use std::io::{self, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
@@ -22,7 +22,7 @@ const RULES: &str = "RULES";
 const AGAINST: &str = "AGAINST";
 const BEFORE: &str = "BEFORE";
 
-/// The command with its parts.
+/// Returns the `rules` command and its subcommands.
 pub(super) fn command() -> Command {
     let path = |name: &'static str, help: &'static str| {
         Arg::new(name).value_name(name).value_parser(value_parser!(PathBuf)).help(help)
@@ -30,34 +30,34 @@ pub(super) fn command() -> Command {
     let number = |name: &'static str, flag: &'static str, help: &'static str| {
         Arg::new(name).long(flag).value_name("NUMBER").value_parser(value_parser!(u64)).help(help)
     };
-    let rules = || path(DIR, "The folder of the pack that brings the rules.").required(true);
+    let rules = || path(DIR, "Directory of the pack that contains the rules.").required(true);
     Command::new("rules")
-        .about("Write the rules of a game of your own: begin one, test it, and replay its battles")
+        .about("Develop rules for your own game: create them, test them and replay battles")
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(
             Command::new("new")
-                .about("Write a small game into a new folder, to begin with")
-                .arg(path(DIR, "The new folder; the game is named after it.").required(true)),
+                .about("Create a small starter game in a new directory")
+                .arg(path(DIR, "Directory to create. The game is named after it.").required(true)),
         )
         .subcommand(
             Command::new("test")
-                .about("Play battles by chance, and show the shortest one in which something is wrong")
+                .about("Play random battles and show the shortest one that fails")
                 .args([
                     rules(),
-                    number(BATTLES, "battles", "Play so many, however long it takes."),
-                    number(SECONDS, "seconds", "Play for so long.").default_value("10"),
-                    number(SEED, "seed", "Play the same battles as a test before, which told its seed."),
+                    number(BATTLES, "battles", "Number of battles to play, with no time limit."),
+                    number(SECONDS, "seconds", "How long to play.").default_value("10"),
+                    number(SEED, "seed", "Seed printed by an earlier test, to play the same battles again."),
                 ]),
         )
         .subcommand(
             Command::new("replay")
-                .about("Step through a battle that failed or was taken home, and play on from any choice")
+                .about("Step through a failed or exported battle, and continue playing from any choice")
                 .args([
-                    path(FILE, "The battle.").required(true),
+                    path(FILE, "The recorded battle.").required(true),
                     path(
                         RULES,
-                        "The folder of the rules.\n[default: the battle's own folder, or this one]",
+                        "Directory of the rules.\n[default: the directory of the battle file, or the current directory]",
                     )
                     .long("rules")
                     .value_name(DIR),
@@ -65,20 +65,20 @@ pub(super) fn command() -> Command {
         )
         .subcommand(
             Command::new("check")
-                .about("Play recorded battles by new rules, before these are activated")
+                .about("Replay recorded battles with new rules before activating them")
                 .args([
                     rules(),
-                    path(AGAINST, "A recorded battle, or a folder of them.")
+                    path(AGAINST, "A recorded battle, or a directory of recorded battles.")
                         .long("against")
                         .required(true),
-                    path(BEFORE, "The rules by which they were played: then differences are told, too.")
+                    path(BEFORE, "The rules that the battles were played with. If given, differences are also reported.")
                         .long("before")
                         .value_name(DIR),
                 ]),
         )
 }
 
-/// Runs one of them. Exit codes: 0 if all is well, 1 if something is wrong, 2 if there is nothing to try.
+/// Runs a `rules` subcommand. The exit code is 0 if it passed, 1 if it found a problem, and 2 if its input is unusable.
 pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     let Some((verb, flags)) = flags.subcommand() else { unreachable!("a subcommand is required") };
     let is_well = match verb {
@@ -102,11 +102,11 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
     }
 }
 
-/// Why a command did not come to a result.
+/// Error that stops a `rules` subcommand before it has a result.
 enum Stopped {
-    /// There is nothing to try.
+    /// The input is missing or invalid.
     Nothing(String),
-    /// The same, and it has been said.
+    /// The rules could not be loaded, and the error has already been printed.
     Told,
     Output(io::Error),
 }
@@ -117,7 +117,7 @@ impl From<io::Error> for Stopped {
     }
 }
 
-/// Standard output that ignores a closed pipe, so that the exit code is the verdict even after `| head`.
+/// Standard output that ignores a closed pipe, so that the exit code reflects the result even after `| head`.
 struct Output;
 
 impl Write for Output {
@@ -147,13 +147,13 @@ fn path<'a>(flags: &'a ArgMatches, name: &str) -> &'a Path {
     flags.get_one::<PathBuf>(name).map_or_else(|| Path::new("."), PathBuf::as_path)
 }
 
-/// Loads the rules in this folder, or says why not.
+/// Loads the rules in the given directory.
 fn load(folder: &Path) -> Result<Arc<Pool>, Stopped> {
     let bundle = match pack::read(folder) {
         Ok(Some(bundle)) => Arc::new(bundle),
         Ok(None) => {
             let file = folder.join("pack.json");
-            return Err(Stopped::Nothing(format!("{} names no \"rules\"", file.display())));
+            return Err(Stopped::Nothing(format!("{} has no \"rules\" field", file.display())));
         }
         Err(error) => return Err(Stopped::Nothing(format!("{}/{error}", folder.display()))),
     };
@@ -195,7 +195,7 @@ fn replay(flags: &ArgMatches) -> Result<bool, Stopped> {
     let chosen = flags.get_one::<PathBuf>(RULES).map(PathBuf::as_path);
     let folder = chosen.or(beside).unwrap_or_else(|| Path::new("."));
     if chosen.is_none() && !folder.join("pack.json").is_file() {
-        let text = "say where the rules are: --rules DIR, a folder with a pack.json";
+        let text = "no rules found: pass --rules DIR, a directory that contains a pack.json";
         return Err(Stopped::Nothing(text.to_owned()));
     }
     let interactive = io::stdin().is_terminal() && io::stdout().is_terminal();

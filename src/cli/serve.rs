@@ -1,4 +1,4 @@
-//! `serverv2 dev` and `serverv2 run`: from settings to a serving process, and back to nothing.
+//! `serverv2 dev` and `serverv2 run`: server startup and shutdown.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
@@ -30,10 +30,10 @@ use crate::system::output;
 use crate::system::service::{self, Told};
 use crate::{bots, console, traces, workbench};
 
-/// How long the way into the console is open that `dev` prints.
+/// Lifetime of the console token that `dev` prints.
 const DEV_PASS_HOURS: u64 = 12;
 
-/// Why the server stopped otherwise than asked.
+/// Error that makes the server fail to start or exit abnormally.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ServeError {
     #[error("start the threads of the socket runtime: {0}; {AFTER_LIMIT}")]
@@ -47,16 +47,16 @@ pub(super) enum ServeError {
     #[error(transparent)]
     Start(#[from] AppError),
     #[error(
-        "this node can't go on: {0}. Mend what that names, and start it again: what was acknowledged is kept"
+        "this node cannot continue: {0}. Fix the cause and restart it; acknowledged data is preserved"
     )]
     Broken(StopReason),
     #[error(
-        "the graceful stop was cut short: nothing that was acknowledged is lost, and it may be started again"
+        "graceful shutdown was cut short: no acknowledged data is lost, and the node can be restarted"
     )]
     Overdue,
 }
 
-/// Serves until told to stop; a child of this program also until its parent has ended.
+/// Serves until asked to stop. A child process also stops when its parent exits.
 pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -64,8 +64,8 @@ pub(super) fn serve(settings: Settings, is_child: bool) -> Result<(), ServeError
         .build()
         .map_err(ServeError::Runtime)?;
     let result = runtime.block_on(start(settings, is_child));
-    // It ends with the process. Waiting for it would let a blocked task keep the process, and shutting it down makes each thread
-    // panic that waits for one of its timers, as that of reports does.
+    // Leak the runtime. Waiting for it would let a blocked task keep the process alive, and shutting it down would
+    // panic every thread that waits on one of its timers, such as the reports thread.
     std::mem::forget(runtime);
     result
 }
@@ -83,8 +83,8 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         .await
         .map_err(|error| ServeError::Listen(wanted, error, "PORT"))?;
     let bound = listener.local_addr().map_err(|error| ServeError::Listen(wanted, error, "PORT"))?;
-    info!(url = %format_args!("http://{}", reachable(bound)), "it listens, and starts: /ready says how far it is");
-    // Port 0 was a wish; from here on it is a fact.
+    info!(url = %format_args!("http://{}", reachable(bound)), "listening; starting up (see /ready)");
+    // Replace port 0 with the port that was actually bound.
     settings.port = bound.port();
     let readiness = Arc::<LocalReadiness>::default();
     let connections = LocalConnections::new(connections_max, settings.http_idle_timeout);
@@ -111,7 +111,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         None => None,
     };
     service::tell(&Told::Listens);
-    // Answers from the first moment to the last; what the node is like is known once it has started.
+    // The agent responds for the whole life of the process. The node's condition is only available once it has started.
     let condition = Arc::<OnceLock<Arc<LocalCondition>>>::default();
     let agent = agent.map(|listener| {
         let condition = condition.clone();
@@ -125,7 +125,8 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     let start = async {
         match server::start(settings.clone(), readiness.clone(), connections.clone()).await {
             Err(AppError::Cluster(StartError::Removed)) => {
-                // Ending would only have it started again. Its port tells why it does not serve.
+                // Exiting would only trigger a restart. Stay up so that the HTTP port can report why the node is not
+                // serving.
                 readiness.remove();
                 std::future::pending().await
             }
@@ -141,9 +142,10 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
         Ok(app) => app,
         Err(error) => return controlling.end(Err(error.into())).await,
     };
-    // Nobody else sets it.
+    // Cannot fail: this is the only place that sets it.
     let _ = condition.set(app.condition.clone());
-    // Before it says that it is ready: whoever reads that may give a command at once.
+    // Install the control routes before announcing readiness, because a command may follow the announcement
+    // immediately.
     let desk = Desk { app: app.clone(), history: History::start(&app) };
     let _ = routes.send_replace(control::router(desk.clone(), drain.clone()));
     controlling.is_open().await;
@@ -172,9 +174,9 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     stop.cancel();
     let ending = async {
         if let Err(error) = serving.await {
-            error!(%error, "serving ended in a panic");
+            error!(%error, "the server task panicked");
         }
-        // Before the folder may be another process's.
+        // Close the control socket before another process can take over the data directory.
         controlling.close().await;
         app.cluster.shutdown().await;
         controlling.callers.dismiss().await;
@@ -193,7 +195,7 @@ async fn start(mut settings: Settings, is_child: bool) -> Result<(), ServeError>
     }
 }
 
-/// Listens to the operator's commands; without them players are served as well.
+/// The task that serves the control socket. The node serves players even if the socket cannot be opened.
 struct Control {
     serving: JoinHandle<()>,
     opened: oneshot::Receiver<()>,
@@ -201,7 +203,7 @@ struct Control {
 }
 
 impl Control {
-    /// Listens as soon as the data folder is this process's.
+    /// Binds the control socket as soon as this process has locked the data directory.
     fn open(
         settings: &Settings,
         readiness: &Arc<LocalReadiness>,
@@ -214,31 +216,31 @@ impl Control {
         let serving = tokio::spawn(async move {
             readiness.waiting.folder_is_open().await;
             let socket = ControlSocket::bind(&folder);
-            // Nobody may wait for it any more.
+            // The receiver may already be gone.
             let _ = is_open.send(());
             match socket {
                 Ok(socket) => socket.serve(routes, answered).await,
                 Err(error) => {
                     let folder = folder.display();
-                    warn!(%error, %folder, "no control socket: commands can't reach this node, signals can");
+                    warn!(%error, %folder, "cannot open the control socket: commands cannot reach this node, but signals still work");
                 }
             }
         });
         Self { serving, opened, callers }
     }
 
-    /// Waits until commands are heard, or can't be.
+    /// Waits until the socket is bound or binding has failed.
     async fn is_open(&mut self) {
         let _ = (&mut self.opened).await;
     }
 
-    /// Hears no more of them.
+    /// Stops accepting commands.
     async fn close(&mut self) {
         self.serving.abort();
         let _ = (&mut self.serving).await;
     }
 
-    /// The same, answers those that were heard, and passes on how the node ended.
+    /// Stops accepting commands, responds to those in flight, and returns the given result.
     async fn end(mut self, ended: Result<(), ServeError>) -> Result<(), ServeError> {
         self.close().await;
         self.callers.dismiss().await;
@@ -246,7 +248,7 @@ impl Control {
     }
 }
 
-/// Says where the server is, once it can be used: a few lines for people, the last one for programs.
+/// Prints the server's URLs once it is ready: human-readable lines, then a machine-readable `READY` line.
 async fn announce(app: Arc<App>, bound: SocketAddr) {
     app.readiness.reached(State::Ready).await;
     let Settings { mode, node_id, data_dir, .. } = &app.settings;

@@ -1,4 +1,4 @@
-//! `serverv2 config check|print`: what a server would be started with, without starting it.
+//! `serverv2 config check|print`: validates or prints the settings without starting a server.
 
 use std::process::ExitCode;
 
@@ -18,24 +18,24 @@ pub(super) fn command() -> Command {
     let mode = Arg::new(FOR_DEV)
         .long("dev")
         .action(ArgAction::SetTrue)
-        .help("As `serverv2 dev` would take them; else as `serverv2 run`.");
+        .help("Load the settings as `serverv2 dev` would, instead of `serverv2 run`.");
     let given = Arg::new(GIVEN)
         .long("given")
         .action(ArgAction::SetTrue)
-        .help("Only settings that somebody has given, not the defaults.");
+        .help("Print only settings that were set explicitly, not defaults.");
     let settings =
         |command: Command| with_settings(Mode::Run, command).arg(mode.clone()).arg(json_flag());
     Command::new("config")
-        .about("Check settings, or print them with where each comes from; starts nothing")
+        .about("Check the settings, or print them with their sources, without starting a server")
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(settings(Command::new("check").about(
-            "Say what is wrong with the settings, as `run` with the same flags would; exit code 2 if anything is",
+            "Validate the settings as `run` would with the same flags; exit code 2 if they are invalid",
         )))
         .subcommand(
             settings(
                 Command::new("print")
-                    .about("Print each setting with its value and its source; secrets are hidden"),
+                    .about("Print each setting with its value and its source; secrets are redacted"),
             )
             .arg(given),
         )
@@ -51,7 +51,7 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
             Ok(settings) => settings,
             Err(bad) => return said(flags, &bad),
         };
-        let mut text = "the settings are fine".to_owned();
+        let mut text = "the settings are valid".to_owned();
         for remark in &settings.remarks {
             text += &format!("\n  {remark}");
         }
@@ -69,11 +69,11 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         let row = |it: Shown| [it.name.to_owned(), it.value.unwrap_or_default(), it.origin];
         say(&table(["setting", "value", "from"], shown.into_iter().map(row).collect()));
     }
-    // What is wrong may be why somebody looks.
+    // Report errors after printing the settings, since the user may be printing them to debug those errors.
     loaded.map_or_else(|bad| said(flags, &bad), |_| ExitCode::SUCCESS)
 }
 
-/// What is wrong, as whoever asks wants to read it.
+/// Reports invalid settings, as JSON or as text.
 fn said(flags: &ArgMatches, bad: &BadSettings) -> ExitCode {
     if is_json(flags) {
         failed("config", flags, bad);

@@ -1,9 +1,11 @@
-//! `serverv2 dev --nodes 3`: a whole cluster on one machine, a process for each node.
+//! `serverv2 dev --nodes 3`: runs a whole cluster on one host, with one process per node.
 //!
-//! The parent plans who listens where, starts the nodes with the settings that it was given itself,
-//! and starts those again that die, so that one may kill them to see what happens. The nodes write
-//! their log lines through it, and hear by that whether somebody takes them. A node that ends before it is ready ends them all: it would do so again.
-//! However the parent ends, the nodes end with it.
+//! The parent process assigns the ports and starts the nodes with its own settings. It restarts nodes that die, so you
+//! can kill one to see what happens. Nodes write their log lines through the parent, which passes backpressure on to
+//! them.
+//!
+//! If a node exits before it is ready, all nodes are stopped, because a restart would fail in the same way. The nodes
+//! always exit with the parent, however it exits.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -28,45 +30,45 @@ use crate::system::ports::ReservedPort;
 use crate::system::random;
 use crate::workbench;
 
-/// Pause before a node that died is started again.
+/// Delay before restarting a node that died.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
-/// Time for the last lines of a node to be taken.
+/// Timeout for forwarding the remaining output of a node that has exited.
 const LAST_LINES_PATIENCE: Duration = Duration::from_secs(1);
 
-/// Why the nodes stopped otherwise than asked.
+/// Error that makes the development cluster fail to start or exit abnormally.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SeveralError {
-    #[error("start its threads: {0}; {AFTER_LIMIT}")]
+    #[error("start threads: {0}; {AFTER_LIMIT}")]
     Runtime(std::io::Error),
     #[error("listen for signals: {0}; {AFTER_LIMIT}")]
     Signals(std::io::Error),
-    #[error("find free ports: {0}; name one with --port")]
+    #[error("find free ports: {0}; specify a port with --port")]
     Ports(std::io::Error),
     #[error("start node {0}: {1}; {AFTER_LIMIT}")]
     Start(u64, std::io::Error),
     #[error(
-        "node {0} ended before it was ready ({1}), so all were stopped: its last lines above say why. Mend that, and \
-         start them again"
+        "node {0} exited before it was ready ({1}), so all nodes were stopped. Fix the cause shown in its last \
+         log lines above, and start again"
     )]
     NotReady(u64, String),
-    #[error("the graceful stop was cut short: nothing that was acknowledged is lost")]
+    #[error("graceful shutdown was cut short: no acknowledged data is lost")]
     Overdue,
 }
 
-/// Settings that the plan makes for each node; flags win over whatever else sets them.
+/// Settings that the parent sets per node. They are passed as flags, which override all other sources.
 const PLANNED: [&str; 6] =
     ["NODE_ID", "PORT", "PEER_BIND", "PEERS", "CLUSTER_INSTANCE_ID", "DATA_DIR"];
 
-/// What the parent was started with.
+/// Arguments that the parent was started with.
 pub(super) struct Given {
-    /// Flags of the parent, by the setting's name.
+    /// The parent's flags, by setting name.
     pub(super) flags: BTreeMap<&'static str, String>,
-    /// The file of settings.
+    /// The configuration file.
     pub(super) file: Option<PathBuf>,
 }
 
-/// Serves with so many nodes until told to stop.
+/// Runs a cluster of `nodes` nodes until asked to stop.
 pub(super) fn serve(settings: &Settings, given: &Given, nodes: u16) -> Result<(), SeveralError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -80,7 +82,7 @@ pub(super) fn serve(settings: &Settings, given: &Given, nodes: u16) -> Result<()
     })
 }
 
-/// Keeps all nodes running and says when they are a cluster.
+/// Keeps all nodes running, and announces the cluster once all of them are ready.
 async fn watch(plan: Arc<Plan>, signal: &mut StopSignal) -> Result<(), SeveralError> {
     let stop = CancellationToken::new();
     let (tell, mut told) = mpsc::channel(plan.places.len());
@@ -100,7 +102,7 @@ async fn watch(plan: Arc<Plan>, signal: &mut StopSignal) -> Result<(), SeveralEr
             Some(ended) = nodes.join_next() => {
                 match ended {
                     Ok(Err(error)) => break Some(error),
-                    // None ends without being told to.
+                    // Not expected: a task only returns `Ok` after `stop` is cancelled.
                     Ok(Ok(())) | Err(_) => break None,
                 }
             }
@@ -115,13 +117,13 @@ async fn watch(plan: Arc<Plan>, signal: &mut StopSignal) -> Result<(), SeveralEr
     }
 }
 
-/// Where a node serves, and as which process.
+/// URL and process id of a node that is ready.
 struct Ready {
     url: String,
     pid: u64,
 }
 
-/// Starts a node, again whenever it died, until told to stop it.
+/// Starts a node and restarts it whenever it dies, until `stop` is cancelled.
 async fn keep(
     plan: Arc<Plan>,
     node: u64,
@@ -145,14 +147,14 @@ async fn keep(
         if is_restart {
             say(&format!("node {node} is ready again, now process {pid}"));
         } else {
-            // Nobody listens any more once all are told to stop.
+            // The receiver is no longer read once shutdown has started.
             let _ = tell.send((node, Ready { url, pid })).await;
         }
         let status = tokio::select! {
             status = ended(&mut child) => status,
             () = stop.cancelled() => return end(child).await,
         };
-        say(&format!("node {node} ended ({status}): it is started again"));
+        say(&format!("node {node} exited ({status}): restarting it"));
         tokio::select! {
             () = tokio::time::sleep(RESTART_PAUSE) => {}
             () = stop.cancelled() => return Ok(()),
@@ -161,37 +163,37 @@ async fn keep(
     }
 }
 
-/// Lets a node stop gracefully.
+/// Stops a node gracefully.
 async fn end(mut child: ChildServer) -> Result<(), SeveralError> {
     child.let_go();
     ended(&mut child).await;
     Ok(())
 }
 
-/// How a node ended, once it did and all that it wrote was passed on, or could not be.
+/// Waits for a node to exit and for its output to be forwarded, then returns its exit status.
 async fn ended(child: &mut ChildServer) -> String {
     let status = child.ended().await;
-    // What is left is lost: so is whatever waits for a reader that hangs.
+    // On timeout the remaining output is dropped, like any output that waits for a stalled reader.
     let _ = timeout(LAST_LINES_PATIENCE, child.read_out()).await;
     status.map_or_else(|error| error.to_string(), |status| status.to_string())
 }
 
-/// Who listens where, with which data.
+/// Ports, data directories and arguments of the nodes.
 struct Plan {
     settings: Settings,
-    /// What each node gets as it is.
+    /// Arguments passed unchanged to every node.
     passed: Vec<String>,
     folder: PathBuf,
     places: BTreeMap<u64, Place>,
-    /// Given to the nodes if nobody set it: they must agree on it.
+    /// Generated if no JWT secret is configured, because all nodes must use the same one.
     jwt_secret: Option<String>,
 }
 
-/// Where a node listens, in all its lives.
+/// A node's ports, which stay the same across restarts.
 struct Place {
     http: u16,
     peers: u16,
-    /// Ports that the system chose must stay theirs.
+    /// Keeps ports assigned by the OS reserved for this node.
     _reserved: Option<[ReservedPort; 2]>,
 }
 
@@ -257,19 +259,19 @@ impl Plan {
         }
         ChildServer::start(command, |stream, line| async move {
             match stream {
-                // The parent tells where they are.
+                // Discard the node's announcement: the parent prints the URLs.
                 Stream::Out => Ok(()),
                 Stream::Err => output::pass_on(&line).await,
             }
         })
     }
 
-    /// Says who serves where: a few lines for people, the last one for programs.
+    /// Prints each node's URL: human-readable lines, then a machine-readable `READY` line.
     fn announce(&self, ready: &BTreeMap<u64, Ready>) {
         let version = env!("CARGO_PKG_VERSION");
         let folder = self.folder.display();
         let mut text = format!(
-            "serverv2 {version} dev: {} nodes are one cluster, their data is in {folder}\n",
+            "serverv2 {version} dev: a cluster of {} nodes is ready, its data is in {folder}\n",
             ready.len()
         );
         for (node, Ready { url, pid }) in ready {
@@ -296,7 +298,8 @@ impl Plan {
     }
 }
 
-/// The default names the folder of a single node; several are kept beside it.
+/// Returns the parent directory of the nodes' data directories. The default `DATA_DIR` is that of a single node, so in
+/// that case its parent is used.
 fn folder_of(settings: &Settings) -> PathBuf {
     let folder = settings.data_dir.as_path();
     let single = SETTINGS.iter().find(|setting| setting.name == "DATA_DIR");

@@ -1,4 +1,4 @@
-//! `serverv2 completions` and `serverv2 man`: what a package puts beside the program.
+//! `serverv2 completions` and `serverv2 man`: generate the shell completions and man pages that packages install.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -15,30 +15,30 @@ const TO: &str = "TO";
 pub(super) fn commands() -> [Command; 2] {
     [
         Command::new("completions")
-            .about("Print what makes a shell complete this program's commands and flags")
+            .about("Print a shell completion script")
             .arg(
                 Arg::new(SHELL)
                     .value_name("SHELL")
                     .required(true)
                     .value_parser(value_parser!(Shell))
                     .help(
-                        "For bash, for instance: serverv2 completions bash > \
+                        "Shell to generate the script for. For example: serverv2 completions bash > \
                          ~/.local/share/bash-completion/completions/serverv2",
                     ),
             ),
-        Command::new("man").about("Write the manual's pages, one for each command").arg(
+        Command::new("man").about("Write the man pages, one per command").arg(
             Arg::new(TO)
                 .long("to")
                 .value_name("FOLDER")
                 .required(true)
                 .value_parser(value_parser!(PathBuf))
-                .help("Where to; it is made if it is missing. `man -l FOLDER/serverv2.1` shows the first page."),
+                .help("Output directory, created if it does not exist. View the main page with `man -l` on its serverv2.1."),
         ),
     ]
 }
 
 pub(super) fn completions(flags: &ArgMatches, mut program: Command) -> ExitCode {
-    let Some(shell) = flags.get_one::<Shell>(SHELL) else { unreachable!("it is required") };
+    let Some(shell) = flags.get_one::<Shell>(SHELL) else { unreachable!("the argument is required") };
     let mut script = Vec::new();
     clap_complete::generate(*shell, &mut program, "serverv2", &mut script);
     say_styled(&String::from_utf8_lossy(&script), false);
@@ -54,7 +54,7 @@ pub(super) fn man(flags: &ArgMatches, program: Command) -> ExitCode {
         Err(error) => {
             let folder = folder.display();
             complain(&format!(
-                "serverv2 man: write {folder}: {error}; name another folder with --to"
+                "serverv2 man: write {folder}: {error}; choose another directory with --to"
             ));
             ExitCode::from(FAILED)
         }

@@ -1,16 +1,16 @@
-//! The one way in which commands print tables: columns as wide as they must be, two blanks apart.
+//! Table formatting for all commands. Columns fit their contents and are two spaces apart.
 //!
-//! Names are of players: nothing in them moves the terminal or ends a line, and Chinese characters count as the two
-//! columns that they take.
+//! Cells can contain names chosen by players, so control characters are neutralised. Wide characters, such as Chinese,
+//! count as two columns.
 
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::system::output::plain;
 
-/// Widest cell; what is longer is cut.
+/// Maximum cell width. Longer cells are truncated.
 const CELL_MAX: usize = 60;
 
-/// Heads and rows, without a line end behind them.
+/// Formats a header and rows as a table, without a trailing newline.
 pub(super) fn table<const N: usize>(heads: [&str; N], rows: Vec<[String; N]>) -> String {
     let heads = heads.map(str::to_owned);
     let rows: Vec<[String; N]> =
@@ -42,7 +42,7 @@ fn fitting(cell: &str) -> String {
     cut + "…"
 }
 
-/// A length of time as people say it.
+/// Formats a duration in a human-readable unit.
 pub(super) fn time(ms: u64) -> String {
     match ms / 1_000 {
         0 => format!("{ms} ms"),
