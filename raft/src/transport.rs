@@ -1,15 +1,16 @@
-//! How nodes reach each other: persistent TCP connections with length-delimited binary frames.
+//! Peer transport: persistent TCP connections with length-delimited binary frames.
 //!
-//! Each node listens on an address of its own. A connection begins with a handshake in which both
-//! sides prove that they know the cluster's secret and say who they are; then it carries one request
-//! at a time, each answered before the next. The log, heartbeats and votes, snapshots and forwarded
-//! proposals have connections of their own, so none of them waits behind another.
+//! Each node listens on its own address. A connection starts with a handshake in which both sides identify themselves
+//! and prove that they know the cluster secret. Requests on it are then handled one at a time, in order. Log
+//! replication, heartbeats and votes, snapshots and forwarded proposals use separate connections, so that they do not
+//! block each other.
 //!
-//! An answer may get lost, or a peer vanish without a word. Whoever works at an answer therefore says so each second
-//! ([`lively`]), and whoever waits for one gives the connection up after a few seconds of silence.
+//! A response can be lost, and a peer can vanish without closing the connection. The server therefore sends a
+//! keep-alive every second while it handles a request ([`lively`]), and the client drops the connection after a few
+//! seconds without one.
 //!
-//! Whatever comes from a peer is bounded before it is read and checked before it is used. A
-//! connection on which anything is wrong is closed; the caller reconnects with its next request.
+//! All input from a peer is size-limited before it is read and validated before it is used. Any error closes the
+//! connection, and the client reconnects for its next request.
 
 pub(crate) mod armour;
 pub(crate) mod distance;

@@ -1,6 +1,6 @@
-//! The plain types that all parts speak, and their bytes. They do nothing by themselves.
+//! Plain data types shared by the whole crate, and their encodings.
 //!
-//! Here are openraft's, filled in: what an entry carries and what a member is.
+//! This module holds the openraft type configuration: the entry payload and the member type.
 
 pub(crate) mod answer;
 pub(crate) mod codec;
@@ -16,11 +16,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serverv2_machine::Entry;
 
 openraft::declare_raft_types!(
-    /// Everything generic in openraft, decided. The leader id is openraft's own kind (term and node):
-    /// it needs no second round when two candidates meet in a term.
+    /// Type configuration for openraft. It uses openraft's default leader id (term and node), which avoids a second
+    /// election round when two candidates compete in one term.
     pub(crate) TypeConfig:
         D = Batch,
-        // Answers don't travel through openraft: the applier gives them by request id.
+        // Results do not pass through openraft: the applier delivers them by request id.
         R = (),
         NodeId = u64,
         Node = Member,
@@ -33,7 +33,7 @@ pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfi
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 pub(crate) type Vote = openraft::alias::VoteOf<TypeConfig>;
 
-/// The machine's entry, shared by the log's cache, replication and the applier.
+/// A state machine entry, shared by the log cache, replication and the applier.
 #[derive(Clone, Debug)]
 pub(crate) struct Batch(pub(crate) Arc<Entry>);
 
@@ -55,13 +55,13 @@ impl<'de> Deserialize<'de> for Batch {
     }
 }
 
-/// What the membership says about a node. A node id and its data folder belong together for ever.
+/// A node's record in the membership. A node id is permanently bound to its data directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Member {
-    /// Where peers reach it; empty for a node without peers.
+    /// Address at which peers reach the node. Empty for a node without peers.
     pub(crate) address: String,
-    /// Its data folder.
+    /// Id of the node's data directory.
     pub(crate) folder: [u8; 16],
-    /// The cluster it is in: drawn when the cluster is formed.
+    /// The cluster id, generated randomly when the cluster is formed.
     pub(crate) cluster: [u8; 16],
 }

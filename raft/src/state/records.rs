@@ -1,13 +1,14 @@
-//! The records as the machine sees them: what is on disk, and in memory what was written since.
+//! The state machine's view of the records: an on-disk base with in-memory layers of newer writes on top.
 //!
-//! The base on disk is the state at the newest checkpoint. What later entries write lies above it in a
-//! *layer*. A checkpoint freezes that layer and lets a new one begin; once the frozen one is in the
-//! base, it goes. So a read sees the state at exactly the applied index, whatever the disk is doing.
+//! The base holds the state at the newest checkpoint. Writes of later entries go to an in-memory *layer*. A checkpoint
+//! freezes that layer and starts a new one, and the frozen layer is dropped once it has been merged into the base. A
+//! read therefore sees the state at exactly the applied index, whatever the disk is doing.
 //!
-//! Memory decides nothing: a layer that is full asks for a checkpoint and goes on growing until it came.
+//! Memory use never affects the outcome of a command: a full layer requests a checkpoint and keeps growing until it
+//! happens.
 //!
-//! A disk that can't be read must stop the node, and the machine can't fail: such a read unwinds, past
-//! the machine or whoever else asked, and the node is told ([`Broken`]).
+//! A disk read error must stop the node, but the state machine is infallible. A failed read therefore unwinds through
+//! its caller and notifies the node ([`Broken`]).
 
 use std::collections::BTreeMap;
 use std::collections::btree_map;
@@ -18,15 +19,15 @@ use serverv2_machine::{CodecError, KeyValue, Order, RecordIter, Records, Value};
 use serverv2_storage::{Base, Change, StorageError};
 use tokio::sync::Notify;
 
-/// Bytes of a layer that ask for a checkpoint.
+/// Layer size in bytes above which a checkpoint is requested.
 const LAYER_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// What a record takes in a layer beside its key and value: pointers, counts, its place in the tree.
+/// Memory overhead of a record in a layer, in addition to its key and value: pointers, counters and the tree node.
 const RECORD_BYTES: usize = 100;
 
-/// A record as it was written; `None`: it was removed.
+/// A written key and its value, or `None` for a deletion.
 pub(crate) type Written = (Vec<u8>, Option<Value>);
 
-/// What was written since a checkpoint.
+/// Writes since a checkpoint.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     records: BTreeMap<Vec<u8>, Option<Value>>,
@@ -57,20 +58,20 @@ impl Layer {
         }
     }
 
-    /// What was written, as a checkpoint keeps it.
+    /// Returns the layer's writes in the form that a checkpoint stores.
     pub(crate) fn written(&self) -> Vec<Written> {
         self.records.iter().map(|(key, value)| (key.clone(), value.clone())).collect()
     }
 }
 
-/// Changes as the base takes them.
+/// Converts writes into changes for the base.
 pub(crate) fn changes(written: &[Written]) -> impl Iterator<Item = Change<'_>> {
     written.iter().map(|(key, value)| (&key[..], value.as_deref()))
 }
 
 type WrittenIter<'a> = Box<dyn Iterator<Item = Written> + 'a>;
 
-/// Two sources in one order; where both have a record, the newer one's counts.
+/// Merges two sorted iterators. If both have a key, the newer one wins.
 struct Above<'a> {
     newer: Peekable<WrittenIter<'a>>,
     older: Peekable<WrittenIter<'a>>,
@@ -105,7 +106,7 @@ impl Iterator for Above<'_> {
     }
 }
 
-/// Tells that the disk can't be read.
+/// Signals that reading from the disk has failed.
 #[derive(Default)]
 pub(crate) struct Broken {
     error: OnceLock<StorageError>,
@@ -113,7 +114,7 @@ pub(crate) struct Broken {
 }
 
 impl Broken {
-    /// Waits for it.
+    /// Waits for a read failure and returns its error.
     pub(crate) async fn happened(&self) -> StorageError {
         loop {
             let told = self.told.notified();
@@ -126,15 +127,15 @@ impl Broken {
 
     fn stop(&self, error: StorageError) -> ! {
         let text = error.to_string();
-        // The first one says why.
+        // Only the first error is kept.
         let _ = self.error.set(error);
         self.told.notify_waiters();
-        // No panic: nothing is wrong with the program.
+        // Unwind without invoking the panic hook: this is not a bug in the program.
         std::panic::resume_unwind(Box::new(text))
     }
 }
 
-/// See the module's text.
+/// [`Records`] implementation that overlays in-memory layers on the on-disk base.
 #[derive(Default)]
 pub(crate) struct OverlayRecords {
     base: Option<Base>,
@@ -146,26 +147,26 @@ pub(crate) struct OverlayRecords {
 }
 
 impl OverlayRecords {
-    /// The state that a base holds.
+    /// Creates an empty overlay on the given base.
     pub(crate) fn on(base: Base, broken: Arc<Broken>) -> Self {
         Self { base: Some(base), broken, ..Self::default() }
     }
 
-    /// Whom reads that fail tell.
+    /// Returns the signal that failed reads trigger.
     pub(crate) fn broken(&self) -> Arc<Broken> {
         self.broken.clone()
     }
 
-    /// Lets go of the disk; who reads what is not in memory unwinds from here on.
+    /// Releases the disk. From now on, reading anything that is not in memory unwinds.
     pub(crate) fn close(&mut self) {
         (self.base, self.closed) = (None, true);
     }
 
-    /// Begins a checkpoint: what was written since the last one, which changes no more.
+    /// Starts a checkpoint: freezes and returns the writes since the last one.
     pub(crate) fn freeze(&mut self) -> Arc<Layer> {
         let mut layer = std::mem::take(&mut self.active);
         self.checkpoint_asked = false;
-        // A checkpoint that came to nothing is made up for.
+        // Carry over the writes of an earlier checkpoint that did not complete.
         if let Some(before) = self.frozen.take() {
             for (key, value) in &before.records {
                 if !layer.records.contains_key(key) {
@@ -178,12 +179,12 @@ impl OverlayRecords {
         layer
     }
 
-    /// A frozen layer is in the base now.
+    /// Drops a frozen layer once it has been merged into the base.
     pub(crate) fn forget(&mut self, layer: &Arc<Layer>) {
         self.frozen.take_if(|frozen| Arc::ptr_eq(frozen, layer));
     }
 
-    /// Whether a checkpoint is wanted for want of memory; says so once.
+    /// Whether the active layer is large enough to need a checkpoint. Returns true only once per layer.
     pub(crate) fn wants_checkpoint(&mut self) -> bool {
         let wants = self.active.bytes > LAYER_BYTES_MAX && !self.checkpoint_asked;
         self.checkpoint_asked |= wants;
@@ -197,7 +198,7 @@ impl OverlayRecords {
         self.base.as_ref()
     }
 
-    /// The newest state of a record among the layers, if one of them has it.
+    /// Returns the newest write to a key in the layers, if there is one.
     fn layered(&self, key: &[u8]) -> Option<&Option<Value>> {
         let frozen = || self.frozen.as_ref().and_then(|layer| layer.records.get(key));
         self.active.records.get(key).or_else(frozen)
@@ -239,7 +240,7 @@ impl Records for OverlayRecords {
     }
 
     fn unreadable(&self, why: &CodecError) -> ! {
-        self.broken.stop(StorageError::Corrupt(format!("a record can't be read: {why}")))
+        self.broken.stop(StorageError::Corrupt(format!("cannot decode a record: {why}")))
     }
 }
 
@@ -267,7 +268,7 @@ mod tests {
         let mut model = MemoryRecords::default();
         for round in 0..5_u8 {
             let mut write = |number: u8, text: Option<&str>| {
-                // Some of them take several pieces on the disk.
+                // Some values span several chunks on disk.
                 let length = if number.is_multiple_of(5) { 9000 } else { 20 };
                 let value = text.map(|text| text.repeat(length).into_bytes().into());
                 records.set(key(number), Option::clone(&value));
@@ -298,7 +299,7 @@ mod tests {
                 }
             };
             compare(&records);
-            // The first one comes to nothing.
+            // The first checkpoint does not complete.
             if round > 0 {
                 let written = layer.written();
                 base.redo(u64::from(round), changes(&written)).unwrap();
@@ -317,6 +318,6 @@ mod tests {
         assert!(!records.wants_checkpoint());
         records.freeze();
         records.active.bytes = LAYER_BYTES_MAX + 1;
-        assert!(records.wants_checkpoint(), "the next one is full, too");
+        assert!(records.wants_checkpoint(), "the next layer is also full");
     }
 }

@@ -1,9 +1,9 @@
-//! The requests of this process that are not settled: who waits for them, and which is the lowest.
+//! Tracks this process's open requests: their waiters, and the lowest open sequence number.
 //!
-//! A request id is *open* from the moment it is given out until nobody has a use for it any more:
-//! neither a caller who waits for its answer or may still submit it, nor a proposal that is under way.
-//! The lowest open sequence is what this node states as its floor: the machine forgets the answers
-//! below it and refuses late copies, so an id must not close while a copy of it could still be proposed.
+//! A request id is *open* from its allocation until nothing uses it any more: no caller is waiting for its result or
+//! may still submit it, and no proposal for it is in flight. The node reports the lowest open sequence number as its
+//! *floor*. The state machine discards cached results below the floor and rejects late duplicates, so an id must stay
+//! open while a copy of it could still be proposed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 
 use crate::types::answer::Answer;
 
-/// All of a process's requests.
+/// The open requests of a process.
 pub(crate) struct Requests {
     node: NodeId,
     window: Mutex<Window>,
@@ -28,13 +28,13 @@ struct Window {
 
 #[derive(Default)]
 struct Open {
-    /// Given out and not submitted yet.
+    /// Allocated but not yet submitted.
     unclaimed: bool,
     holds: u32,
     waiters: Vec<oneshot::Sender<Answer>>,
 }
 
-/// Keeps a request open, and by that its answer remembered.
+/// Guard that keeps a request open, so that its result stays cached.
 pub struct Hold {
     requests: Arc<Requests>,
     request: RequestId,
@@ -54,8 +54,8 @@ impl Requests {
         self.window.lock().incarnation
     }
 
-    /// This process was counted out: from here on it acts under its next incarnation. What is open
-    /// stays open, and will be refused.
+    /// Switches to the next incarnation after this process was marked dead. Open requests stay open and will be
+    /// rejected.
     pub(crate) fn renew(&self) -> Incarnation {
         let mut window = self.window.lock();
         window.incarnation = Incarnation(window.incarnation.0 + 1);
@@ -63,7 +63,7 @@ impl Requests {
         window.incarnation
     }
 
-    /// Opens the next sequence.
+    /// Allocates and opens the next request id.
     pub(crate) fn next(&self) -> RequestId {
         let mut window = self.window.lock();
         let request = window.id(self.node, window.next);
@@ -72,12 +72,12 @@ impl Requests {
         request
     }
 
-    /// How many are open.
+    /// Returns the number of open requests.
     pub(crate) fn open(&self) -> usize {
         self.window.lock().open.len()
     }
 
-    /// Closes a request that was given out and will not be submitted.
+    /// Closes a request that was allocated but will not be submitted.
     pub(crate) fn forget(&self, request: RequestId) {
         let mut window = self.window.lock();
         if let Some(open) = window.open.get_mut(&request) {
@@ -86,7 +86,7 @@ impl Requests {
         }
     }
 
-    /// A caller submits a request, for the first time or again.
+    /// Holds a request open for a caller that submits or resubmits it.
     pub(crate) fn claim(self: &Arc<Self>, request: RequestId) -> Hold {
         let mut window = self.window.lock();
         let open = window.open.entry(request).or_default();
@@ -95,7 +95,7 @@ impl Requests {
         Hold { requests: Arc::clone(self), request }
     }
 
-    /// Answers whoever waits for a request.
+    /// Sends the result to all waiters of a request.
     pub(crate) fn complete(&self, request: RequestId, answer: &Answer) {
         if request.node != self.node {
             return;
@@ -105,19 +105,19 @@ impl Requests {
         let waiters = std::mem::take(&mut open.waiters);
         drop(window);
         for waiter in waiters {
-            // A caller that has given up does not listen any more.
+            // The receiver is gone if the caller gave up.
             let _ = waiter.send(answer.clone());
         }
     }
 
-    /// The requests for whose answers somebody waits.
+    /// Returns the requests that have waiters.
     pub(crate) fn waited_for(&self) -> Vec<RequestId> {
         let window = self.window.lock();
         let waited = window.open.iter().filter(|(_, open)| !open.waiters.is_empty());
         waited.map(|(request, _)| *request).collect()
     }
 
-    /// What this node states about its window.
+    /// Returns the floor that this node reports: its lowest open sequence number.
     pub(crate) fn floor(&self) -> Floor {
         let window = self.window.lock();
         let all = window.id(self.node, 0)..=window.id(self.node, u64::MAX);
@@ -144,7 +144,7 @@ impl Hold {
         self.request
     }
 
-    /// The answer, whenever it is applied here.
+    /// Returns a receiver that gets the result when the request is applied locally.
     pub(crate) fn answer(&self) -> oneshot::Receiver<Answer> {
         let (waiter, answer) = oneshot::channel();
         let mut window = self.requests.window.lock();
@@ -195,7 +195,7 @@ mod tests {
         let proposal = caller.clone();
         requests.forget(second);
         drop(caller);
-        assert_eq!(floor(&requests), 1, "its proposal is still under way");
+        assert_eq!(floor(&requests), 1, "its proposal is still in flight");
         drop(proposal);
         assert_eq!(floor(&requests), 3);
         drop(requests.claim(third));
@@ -227,6 +227,6 @@ mod tests {
         assert_eq!(of_b.try_recv().unwrap().index, 5);
         assert!(of_other.try_recv().is_err());
         requests.complete(RequestId { incarnation: Incarnation(6), ..second }, &answer);
-        assert!(of_other.try_recv().is_err(), "a former process's");
+        assert!(of_other.try_recv().is_err(), "that request is from an earlier incarnation");
     }
 }

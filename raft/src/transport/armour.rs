@@ -1,8 +1,9 @@
-//! Encryption between nodes: whoever starts a node brings it ([`Armour`]), and here it is put on.
+//! TLS between nodes. The code that starts a node supplies the implementation ([`Armour`]), and this module applies it
+//! to connections.
 //!
-//! A cluster takes it up while it runs. Until it is required, who calls tries it first and goes on in plain words with a
-//! node that has none; who answers tells by the first byte which of the two comes. That costs a second connection, and is
-//! not remembered: the other node may have got its certificates meanwhile.
+//! A running cluster can switch to TLS. Until TLS is required, the client tries it first and falls back to plaintext if
+//! the peer does not support it, and the server detects the protocol from the first byte. The fallback costs a second
+//! connection. It is not cached, because the peer may have received its certificates since.
 
 use std::fmt::Debug;
 use std::io;
@@ -15,22 +16,22 @@ use super::frame::{self, Kind};
 use super::handshake::HandshakeError;
 use crate::ground::{Net, Stream};
 
-/// With this a TLS connection begins. A frame would be far too large.
+/// First byte of a TLS connection. It cannot start a frame, which would be far too large.
 const TLS: u8 = 0x16;
-/// What a node is told that speaks plainly where that is over.
-const NEEDED: &str = "nodes of this cluster speak TLS alone: give it certificates";
+/// Rejection sent to a peer that connects in plaintext when TLS is required.
+const NEEDED: &str = "this cluster requires TLS between nodes: configure certificates for the node";
 
-/// What encrypts a connection, and knows who may be at its other end.
+/// Encrypts peer connections and verifies the other end.
 pub trait Armour: Debug + Send + Sync {
-    /// Whether no connection may do without.
+    /// Whether plaintext connections are rejected.
     fn is_required(&self) -> bool;
-    /// Puts it on as the caller.
+    /// Performs the client side of the TLS handshake.
     fn call(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
-    /// Puts it on as the one who was called.
+    /// Performs the server side of the TLS handshake.
     fn answer(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>>;
 }
 
-/// The way to peers, under armour.
+/// A [`Net`] that connects with TLS.
 pub(crate) struct Armoured {
     pub(crate) net: Arc<dyn Net>,
     pub(crate) armour: Arc<dyn Armour>,
@@ -42,7 +43,7 @@ impl Net for Armoured {
             let stream = self.net.connect(address).await?;
             match self.armour.call(stream).await {
                 Err(error) if !self.armour.is_required() => {
-                    crate::seldom!(warn, address; address, %error, "a peer speaks no TLS: what it is told is not encrypted");
+                    crate::seldom!(warn, address; address, %error, "peer does not support TLS; falling back to an unencrypted connection");
                     self.net.connect(address).await
                 }
                 armoured => armoured,
@@ -51,7 +52,7 @@ impl Net for Armoured {
     }
 }
 
-/// The callee's side: hears which of the two comes, and refuses plain words where they are over.
+/// Server side: detects TLS or plaintext, and rejects plaintext if TLS is required.
 pub(crate) async fn answer(armour: &dyn Armour, stream: Stream) -> Result<Stream, HandshakeError> {
     let mut stream = BufReader::new(stream);
     let first = stream.fill_buf().await?.first().copied();
@@ -59,9 +60,9 @@ pub(crate) async fn answer(armour: &dyn Armour, stream: Stream) -> Result<Stream
         return Ok(armour.answer(Box::new(stream)).await?);
     }
     if armour.is_required() {
-        // It may be gone; this node's log has the reason, too.
+        // The peer may have disconnected. This node logs the reason too.
         let _ = frame::write(&mut stream, Kind::Refused, NEEDED.as_bytes()).await;
-        return Err(HandshakeError::Refused("it speaks no TLS, which is required here".to_owned()));
+        return Err(HandshakeError::Refused("it does not use TLS, which this node requires".to_owned()));
     }
     Ok(Box::new(stream))
 }

@@ -1,18 +1,18 @@
-//! How far the peers are: the time that a word takes there and back, as connections measure it.
+//! Round-trip time (RTT) estimates for peers, measured on their connections.
 //!
-//! Nodes may stand in one rack or on two continents. What waits for a peer's word asks here how long that is, so that
-//! nobody is given up who is only far away, and nobody nearby is waited for longer than he needs.
+//! Nodes may share a rack or be on different continents. Timeouts for peer responses use these estimates, so that
+//! distant peers do not time out and nearby peers are not waited for longer than necessary.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// The ways from one node to its peers; as many as there ever were members.
+/// RTT estimates by peer. Bounded by the number of nodes that were ever members.
 #[derive(Default)]
 pub(crate) struct Distances(Mutex<BTreeMap<u64, Way>>);
 
-/// Smoothed as a TCP sender does it (RFC 6298).
+/// RTT estimate, smoothed as in TCP (RFC 6298).
 #[derive(Clone, Copy)]
 struct Way {
     mean: Duration,
@@ -20,7 +20,7 @@ struct Way {
 }
 
 impl Distances {
-    /// A word to this peer and its answer took so long.
+    /// Records an RTT sample for a peer.
     pub(crate) fn measured(&self, peer: u64, took: Duration) {
         let mut ways = self.0.lock();
         let first = Way { mean: took, deviation: took / 2 };
@@ -29,12 +29,13 @@ impl Distances {
         way.mean = (way.mean * 7 + took) / 8;
     }
 
-    /// Within this time nearly every answer comes that takes the peer no work; zero before anything is known.
+    /// Returns an upper estimate of the RTT, which covers nearly all responses that need no processing. Zero before the
+    /// first sample.
     pub(crate) fn there_and_back(&self, peer: u64) -> Duration {
         self.0.lock().get(&peer).map_or(Duration::ZERO, |way| way.mean + 4 * way.deviation)
     }
 
-    /// The same for the farthest of these peers.
+    /// Returns the largest RTT estimate among the given peers.
     pub(crate) fn farthest(&self, peers: impl IntoIterator<Item = u64>) -> Duration {
         peers.into_iter().map(|peer| self.there_and_back(peer)).max().unwrap_or_default()
     }
@@ -58,7 +59,7 @@ mod tests {
         let far = distances.there_and_back(3);
         assert!((ms(170)..ms(350)).contains(&far), "{far:?}");
         assert_eq!(distances.farthest([2, 3, 4]), far);
-        // The way is another one now.
+        // The network path changes.
         for _ in 0..50 {
             distances.measured(3, ms(2));
         }

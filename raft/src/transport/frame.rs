@@ -1,15 +1,15 @@
-//! Frames: a length, a kind, a body.
+//! Framing: each frame consists of a length, a kind and a body.
 
 use std::io;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// Bytes of a handshake message.
+/// Maximum size of a handshake frame.
 pub const HANDSHAKE_BYTES_MAX: usize = 4 * 1024;
-/// Bytes of any other frame: a read of the log for replication and one entry more, with room to spare.
+/// Maximum size of any other frame. Fits one replication read of the Raft log plus one more entry, with headroom.
 pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// What a frame is; the reader knows which ones may come.
+/// Frame type. The reader checks that it is valid at that point in the protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Kind {
@@ -17,17 +17,17 @@ pub(crate) enum Kind {
     Welcome = 2,
     Proof = 3,
     Accepted = 4,
-    /// The body is a text for people; the connection ends.
+    /// Rejects the connection. The body is a human-readable reason.
     Refused = 5,
-    /// The caller was removed from the cluster; the body proves that the callee is of it.
+    /// The client was removed from the cluster. The body proves that the server belongs to the cluster.
     Removed = 6,
     Request = 16,
     Response = 17,
-    /// A piece of a snapshot.
+    /// A snapshot chunk.
     Piece = 18,
-    /// All pieces came.
+    /// End of a snapshot.
     End = 19,
-    /// The answer is being worked at; without a body. Sent to those alone who speak peer protocol 3.
+    /// Keep-alive with an empty body, sent while a request is being handled. Requires peer protocol 3.
     Working = 20,
 }
 
@@ -51,7 +51,7 @@ impl Kind {
     }
 }
 
-/// Writes one frame and sends it off.
+/// Writes one frame and flushes the stream.
 pub(crate) async fn write(
     stream: &mut (impl AsyncWrite + Unpin),
     kind: Kind,
@@ -78,29 +78,29 @@ pub(crate) async fn read(
     }
     let [a, b, c, d, kind] = head;
     let length = u32::from_be_bytes([a, b, c, d]) as usize;
-    let kind = Kind::of(kind).ok_or_else(|| invalid("a frame of an unknown kind"))?;
+    let kind = Kind::of(kind).ok_or_else(|| invalid("unknown frame kind"))?;
     if length > max {
-        return Err(invalid("a frame that is too large"));
+        return Err(invalid("frame too large"));
     }
     let mut body = vec![0; length];
     stream.read_exact(&mut body).await?;
     Ok((kind, body))
 }
 
-/// What speakers of other protocols say. None of these can begin a frame: it would be too large.
+/// Recognises the first bytes of other protocols. None of them can start a frame, which would be too large.
 fn other_protocol(head: [u8; 5]) -> Option<&'static str> {
     match head {
-        [b'H', b'T', b'T', b'P', b'/'] => Some("that port speaks HTTP, and is none for peers"),
+        [b'H', b'T', b'T', b'P', b'/'] => Some("that port serves HTTP and is not a peer port"),
         [0x16, 3, 0..=4, ..] => {
-            Some("it speaks TLS, and this node has no certificates (PEER_CERTS)")
+            Some("it uses TLS, but this node has no certificates (PEER_CERTS)")
         }
-        // An alert.
-        [0x15, 3, 0..=4, ..] => Some("that port speaks TLS, and is none for peers"),
+        // A TLS alert.
+        [0x15, 3, 0..=4, ..] => Some("that port uses TLS and is not a peer port"),
         _ => None,
     }
 }
 
-/// An error of the other side.
+/// Creates an error for invalid data from the peer.
 pub(crate) fn invalid(what: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }

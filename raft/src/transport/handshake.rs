@@ -1,19 +1,19 @@
-//! Who is there: both sides prove that they know the secret, and agree on which cluster they are in.
+//! Peer handshake: both sides prove that they know the cluster secret and check that they are in the same cluster.
 //!
 //! ```text
-//! caller  Hello   { version, cluster name and id, node, folder, nonce }
-//! callee  Welcome { the same about itself } + HMAC-SHA256(secret, "callee" Hello Welcome)
+//! caller  Hello   { version, cluster name and id, node id, directory id, nonce }
+//! callee  Welcome { the same fields } + HMAC-SHA256(secret, "callee" Hello Welcome)
 //! caller  Proof   HMAC-SHA256(secret, "caller" Hello Welcome)
 //! callee  Accepted
 //! ```
 //!
-//! Either side may answer `Refused` with a text instead, so that the reason stands in both logs. Nonces
-//! make each proof good for one connection. A node that is in a cluster knows the data folder of each
-//! member: another folder under a member's id is refused, since it lacks what that member has promised.
+//! Either side may instead send `Refused` with a reason, so that both nodes log it. The nonces make each proof valid
+//! for one connection only. A node in a cluster knows each member's data directory id. It rejects a different directory
+//! under a member's node id, because that directory lacks the member's votes and acknowledged entries.
 //!
-//! A caller that was removed from the cluster is told so by `Removed`, with HMAC-SHA256(secret, "removed"
-//! Hello): it acts on it, so it must not be anybody's to say. Who is unknown here but in the same cluster is
-//! let in: this node may be behind.
+//! A caller that was removed from the cluster receives `Removed` with HMAC-SHA256(secret, "removed" Hello). The caller
+//! acts on this message, so it must be authenticated. An unknown node with the same cluster id is accepted, because
+//! this node may be behind.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -33,38 +33,38 @@ use crate::ground::{Net, Stream};
 use crate::state::Replica;
 use crate::types::codec;
 
-/// Of the handshake alone, and never changed: what messages a node understands, it says behind it
+/// Version of the handshake itself, which never changes. The peer protocol version is negotiated after the handshake
 /// (`types/versions.rs`).
 const VERSION: u32 = 1;
-/// By these words a refusal is known, also of other builds: they don't change.
+/// Nodes recognise rejections by these texts, including those from other builds. Do not change them.
 pub(crate) const NO_MEMBER: &str = "is no member of the cluster";
 pub(crate) const WRONG_SECRET: &str = "the secret does not match";
 
-/// What this node says of itself, and knows of others.
+/// This node's identity, and the shared state that its peer connections need.
 pub(crate) struct Identity {
     pub(crate) node: u64,
     pub(crate) folder: [u8; 16],
     pub(crate) cluster_name: String,
     pub(crate) secret: Vec<u8>,
-    /// The nodes that form the cluster.
+    /// The nodes listed to form the cluster.
     pub(crate) listed: BTreeSet<u64>,
     pub(crate) replica: Replica,
     /// Whether this node was removed from the cluster.
     pub(crate) removal: Removal,
-    /// How it reaches others.
+    /// The network used to connect to peers.
     pub(crate) net: Arc<dyn Net>,
-    /// How far they are.
+    /// RTT estimates for peers.
     pub(crate) distances: Distances,
-    /// The nonce of a call that this node makes to itself, until it comes in.
+    /// Nonce of a pending probe that this node sent to itself. Cleared when the probe arrives.
     pub(crate) mirror: Mutex<Option<[u8; 32]>>,
 }
 
-/// One side's introduction.
+/// Payload of `Hello` and `Welcome`, which identifies the sender.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Card {
     version: u32,
     cluster_name: String,
-    /// `None`: in no cluster yet.
+    /// `None` if the node is not in a cluster yet.
     cluster: Option<[u8; 16]>,
     node: u64,
     folder: [u8; 16],
@@ -72,36 +72,36 @@ struct Card {
     nonce: [u8; 32],
 }
 
-/// Who is at the other end.
+/// Identity of an authenticated peer.
 #[derive(Clone, Debug)]
 pub(crate) struct PeerCard {
     pub(crate) node: u64,
     pub(crate) folder: [u8; 16],
-    /// Whether it is in a cluster already.
+    /// Whether the peer is already in a cluster.
     pub(crate) formed: bool,
 }
 
-/// Why there is no connection.
+/// Error of a peer handshake.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandshakeError {
-    /// The line is broken.
+    /// The connection failed.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// This side does not want the other.
+    /// This node rejected the peer.
     #[error("{0}")]
     Refused(String),
-    /// The other side does not want this one.
-    #[error("it refuses this node: {0}")]
+    /// The peer rejected this node.
+    #[error("it rejected this node: {0}")]
     RefusedThere(String),
-    /// This node was removed; a member has proved it.
+    /// A member has proved that this node was removed.
     #[error("this node was removed from the cluster")]
     Removed,
 }
 
-/// Why this node does not talk to that one.
+/// Reason for rejecting a peer.
 enum Objection {
     Other(String),
-    /// The other was removed from the cluster.
+    /// The peer was removed from the cluster.
     Removed,
 }
 
@@ -111,16 +111,16 @@ impl From<String> for Objection {
     }
 }
 
-/// Who is called.
+/// Expected role of the node being connected to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Called {
     Member,
-    /// A node that is to be taken in.
+    /// A node that is about to be added to the cluster.
     Newcomer,
 }
 
-/// The caller's side; `expected` is the node that was called. `first` is what it is sent with the proof, to be
-/// read when it has accepted that: it costs no way there and back of its own.
+/// Runs the client side of the handshake with the node `expected`. `first` is an initial request that is sent along
+/// with the proof to save a round trip. The peer reads it after accepting the proof.
 pub(crate) async fn call(
     stream: &mut Stream,
     own: &Identity,
@@ -146,7 +146,7 @@ pub(crate) async fn call(
         own.verify("callee", &hello, &welcome, &rest)?;
         if peer.node != expected {
             let text = format!(
-                "node {} answers where node {expected} was expected: NODE_ID there or PEERS here is wrong",
+                "reached node {} instead of node {expected}: NODE_ID there or PEERS here is wrong",
                 peer.node
             );
             return Err(text.into());
@@ -164,17 +164,17 @@ pub(crate) async fn call(
     Ok(peer.into())
 }
 
-/// Whether this very process is at the other end.
+/// Returns whether the connection leads back to this process.
 pub(crate) async fn is_mirror(stream: &mut Stream, own: &Identity) -> io::Result<bool> {
     let card = own.card();
     *own.mirror.lock() = Some(card.nonce);
     frame::write(stream, Kind::Hello, &codec::encode(&card)).await?;
-    // This process hangs up; what anybody else says does not matter.
+    // If the other end is this process, it closes the connection. Any other response is irrelevant.
     let _ = frame::read(stream, HANDSHAKE_BYTES_MAX).await;
     Ok(own.mirror.lock().take().is_none())
 }
 
-/// The callee's side.
+/// Runs the server side of the handshake.
 pub(crate) async fn answer(
     stream: &mut Stream,
     own: &Identity,
@@ -185,7 +185,7 @@ pub(crate) async fn answer(
     if let Ok(card) = &hello_card
         && own.mirror.lock().take_if(|nonce| *nonce == card.nonce).is_some()
     {
-        return Err(io::Error::other("this node has called itself").into());
+        return Err(io::Error::other("this node connected to itself").into());
     }
     let checked = hello_card.map_err(Objection::from).and_then(check);
     let peer = refuse_unless(stream, own, &hello, checked).await?;
@@ -203,7 +203,7 @@ pub(crate) async fn answer(
 }
 
 impl Identity {
-    /// The cluster this node is in.
+    /// Returns the id of this node's cluster, if it is in one.
     pub(crate) fn cluster(&self) -> Option<[u8; 16]> {
         let state = self.replica.read();
         let member = state.members.membership().nodes().next();
@@ -222,7 +222,7 @@ impl Identity {
         }
     }
 
-    /// Whether this node may talk to that one.
+    /// Checks that this node may communicate with the peer.
     fn check(&self, peer: &Card, called: Called) -> Result<(), Objection> {
         self.check_cluster(peer)?;
         let state = self.replica.read();
@@ -230,8 +230,8 @@ impl Identity {
         drop(state);
         match member {
             Some(folder) if folder != peer.folder => Err(Objection::Other(format!(
-                "node {} has another data folder ({} instead of {}): what it has promised is lost with \
-                 the old one. Start the new folder under a new node id, let it join as a learner, and \
+                "node {} has a different data directory ({} instead of {}): its votes and acknowledged entries \
+                 were lost with the old one. Start the new directory under a new node id, add it as a learner, and \
                  promote it",
                 peer.node,
                 FolderId(peer.folder),
@@ -247,19 +247,19 @@ impl Identity {
             {
                 Err(Objection::Other(format!("node {} {NO_MEMBER}", peer.node)))
             }
-            // A member, or one that this node has not heard of yet.
+            // A member, or a node that this node does not know about yet.
             Some(_) | None => Ok(()),
         }
     }
 
-    /// Whether both are, or may be, of the same cluster.
+    /// Checks that both nodes are in the same cluster, or could form one.
     fn check_cluster(&self, peer: &Card) -> Result<(), String> {
         if peer.version != VERSION {
-            return Err(format!("peer protocol {} is not {VERSION}", peer.version));
+            return Err(format!("peer protocol is {}, expected {VERSION}", peer.version));
         }
         if peer.cluster_name != self.cluster_name {
             return Err(format!(
-                "the cluster's name is {:?} at node {} and {:?} at node {} (CLUSTER_NAME)",
+                "the cluster name is {:?} on node {} but {:?} on node {} (CLUSTER_NAME)",
                 peer.cluster_name, peer.node, self.cluster_name, self.node
             ));
         }
@@ -269,14 +269,14 @@ impl Identity {
         let own = self.cluster();
         match (own, peer.cluster) {
             (Some(own), Some(other)) if own != other => {
-                return Err("it belongs to another cluster. A node whose cluster was recovered or \
-                            restored without it can't come back with its old folder: start it on an \
-                            empty one under a new node id, and add it to the cluster"
+                return Err("it belongs to another cluster. If a cluster was recovered or restored without a node, that node \
+                 cannot rejoin with its old data directory: start it with an empty directory under a new node id, \
+                 and add it to the cluster"
                     .to_owned());
             }
             (None, None) if peer.listed != self.listed => {
                 return Err(format!(
-                    "PEERS lists the nodes {:?} at node {} and {:?} at node {}: all nodes need the same list",
+                    "PEERS lists the nodes {:?} on node {} but {:?} on node {}: all nodes need the same list",
                     peer.listed, peer.node, self.listed, self.node
                 ));
             }
@@ -295,7 +295,7 @@ impl Identity {
     }
 
     fn mac(&self, side: &str, hello: &[u8], welcome: &[u8]) -> Hmac<Sha256> {
-        let mut mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("any length is a key");
+        let mut mac = Hmac::<Sha256>::new_from_slice(&self.secret).expect("HMAC accepts keys of any length");
         mac.update(side.as_bytes());
         mac.update(hello);
         mac.update(welcome);
@@ -309,7 +309,7 @@ impl From<Card> for PeerCard {
     }
 }
 
-/// A card's bytes.
+/// Returns an encoded sample [`Card`] for golden tests.
 #[cfg(test)]
 pub(crate) fn card_for_golden() -> Vec<u8> {
     codec::encode(&Card {
@@ -323,19 +323,19 @@ pub(crate) fn card_for_golden() -> Vec<u8> {
     })
 }
 
-/// The bytes of the card that these bytes are.
+/// Decodes and re-encodes a [`Card`].
 #[cfg(test)]
 pub(crate) fn card_again(bytes: &[u8]) -> Vec<u8> {
-    codec::encode(&decode(bytes).expect("it is a card"))
+    codec::encode(&decode(bytes).expect("the bytes are a valid Hello"))
 }
 
 fn decode(bytes: &[u8]) -> Result<Card, String> {
     codec::decode(bytes)
 }
 
-/// A frame that was waited for, or what may come instead of any.
+/// The expected handshake frame, or a `Removed` frame, which can replace any of them.
 enum Received {
-    /// The body; of a `Welcome` the card and the proof behind it.
+    /// The body, with an empty second field. For `Welcome`: the encoded [`Card`] and the proof.
     Wanted(Vec<u8>, Vec<u8>),
     /// The proof.
     Removed(Vec<u8>),
@@ -350,37 +350,38 @@ async fn receive(stream: &mut Stream, wanted: Kind) -> Result<Received, Handshak
         (Kind::Welcome, body) if wanted == Kind::Welcome => {
             let (length, rest) = body
                 .split_first_chunk::<4>()
-                .ok_or_else(|| frame::invalid("a welcome that is too short"))?;
+                .ok_or_else(|| frame::invalid("Welcome frame too short"))?;
             let length = u32::from_be_bytes(*length) as usize;
             if length > rest.len() {
-                return Err(frame::invalid("a welcome that is cut").into());
+                return Err(frame::invalid("Welcome frame truncated").into());
             }
             let (card, proof) = rest.split_at(length);
             Ok(Received::Wanted(card.to_vec(), proof.to_vec()))
         }
         (kind, body) if kind == wanted => Ok(Received::Wanted(body, Vec::new())),
         (kind, _) => {
-            Err(HandshakeError::Refused(format!("{kind:?} came where {wanted:?} was expected")))
+            Err(HandshakeError::Refused(format!("received {kind:?}, expected {wanted:?}")))
         }
     }
 }
 
-/// What was waited for, where `Removed` makes no sense.
+/// Unwraps the expected frame, at a point where `Removed` is invalid.
 fn wanted(received: Received) -> Result<(Vec<u8>, Vec<u8>), HandshakeError> {
     match received {
         Received::Wanted(body, rest) => Ok((body, rest)),
-        Received::Removed(_) => Err(frame::invalid("a removal out of place").into()),
+        Received::Removed(_) => Err(frame::invalid("unexpected Removed frame").into()),
     }
 }
 
-/// Tells the other side why not, before it is told here; `hello` is the caller's, where it is known.
+/// If `checked` is an error, sends the reason to the peer before returning it. `hello` is the caller's `Hello` on the
+/// server side, and empty otherwise.
 async fn refuse_unless<T>(
     stream: &mut Stream,
     own: &Identity,
     hello: &[u8],
     checked: Result<T, Objection>,
 ) -> Result<T, HandshakeError> {
-    // It may be gone; the reason stands in this node's log in any case.
+    // Ignore write errors: the peer may have disconnected, and this node logs the reason anyway.
     match checked {
         Ok(value) => Ok(value),
         Err(Objection::Other(reason)) => {

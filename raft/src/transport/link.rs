@@ -1,4 +1,4 @@
-//! The calling end: one connection to one peer, made when it is needed.
+//! Client side of the peer protocol: a lazily established connection to one peer.
 
 use std::io;
 use std::sync::Arc;
@@ -19,49 +19,50 @@ use crate::disk::pieces::Part;
 use crate::ground::Stream;
 use crate::types::versions::{self, Versions};
 
-/// Time to connect and shake hands, which takes three ways there and back.
+/// Timeout for connecting and completing the handshake, which takes three round trips.
 pub(super) const CONNECT_PATIENCE: Duration = Duration::from_secs(3);
-/// Time to send a piece of a snapshot.
+/// Timeout for sending one snapshot chunk.
 const PIECE_PATIENCE: Duration = Duration::from_secs(10);
-/// Time to install one that was sent, for a peer that gives no sign of life meanwhile.
+/// Timeout for installing a snapshot on a peer that sends no keep-alives.
 const INSTALL_PATIENCE: Duration = Duration::from_secs(120);
-/// The same for one that does.
+/// Timeout for installing a snapshot on a peer that sends keep-alives.
 const LIVELY_INSTALL_PATIENCE: Duration = Duration::from_secs(1_800);
-/// Silence after which an answer is lost: whoever works at one says so each second ([`super::lively`]).
+/// Time without any frame after which a response counts as lost. A busy peer sends a keep-alive every second
+/// ([`super::lively`]).
 const SILENCE_MAX: Duration = Duration::from_secs(4);
-/// Bytes per millisecond that the slowest way carries, for messages of many entries.
+/// Minimum assumed throughput, in bytes per millisecond. Extends the timeouts of large messages.
 pub(super) const SLOWEST: u64 = 256;
 
-/// Why a call has no answer. The peer may or may not have acted on it.
+/// Error of a request to a peer. The peer may or may not have executed the request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CallError {
-    #[error("connect to node {0} at {1}: {2}")]
+    #[error("cannot connect to node {0} at {1}: {2}")]
     Connect(u64, String, HandshakeError),
-    #[error("talk to node {0}: {1}")]
+    #[error("connection to node {0} failed: {1}")]
     Broken(u64, io::Error),
-    #[error("node {0} did not answer in time")]
+    #[error("node {0} did not respond in time")]
     Late(u64),
     #[error("node {0}: {1}")]
     Failed(u64, String),
 }
 
-/// Where a link leads.
+/// Source of a link's peer address.
 #[derive(Clone)]
 pub(crate) enum Way {
-    /// There alone.
+    /// One fixed address.
     At(String),
-    /// To wherever the peer is when the link connects.
+    /// Addresses looked up in the address book on each connection attempt.
     Known(Arc<Whereabouts>),
 }
 
-/// A way to one peer; what it carries is answered in order.
+/// Client connection to one peer. Responses arrive in request order.
 pub(crate) struct Link {
     own: Arc<Identity>,
     peer: u64,
     way: Way,
-    /// A connection that nobody uses now.
+    /// The connection, while it is not in use.
     idle: Mutex<Option<BufStream<Stream>>>,
-    /// What the peer said of itself on the newest connection, and the protocol that both speak.
+    /// The versions that the peer reported on the latest connection, and the negotiated protocol.
     versions: (Versions, u32),
 }
 
@@ -72,28 +73,28 @@ impl Link {
         Self { own, peer, way, idle: Mutex::default(), versions: (Versions::first(), 1) }
     }
 
-    /// Who is at its other end.
+    /// Returns the peer's node id.
     pub(crate) fn peer(&self) -> u64 {
         self.peer
     }
 
-    /// This end.
+    /// Returns this node's identity.
     pub(crate) fn own(&self) -> &Arc<Identity> {
         &self.own
     }
 
-    /// Another one with the same way.
+    /// Returns a new, unconnected link to the same target.
     pub(crate) fn unconnected(&self) -> Self {
         Self::new(self.own.clone(), self.peer, self.way.clone())
     }
 
-    /// Says who is there, if it is somebody that may be taken in.
+    /// Performs a handshake with a node that is about to be added, and returns its identity.
     pub(crate) async fn greet_newcomer(&mut self) -> Result<PeerCard, CallError> {
         let connected = self.connect(Instant::now() + CONNECT_PATIENCE, Called::Newcomer).await?;
         Ok(connected.1)
     }
 
-    /// Connects anew, and says who is there.
+    /// Opens a new connection and returns the peer's identity.
     pub(crate) async fn greet(&mut self) -> Result<PeerCard, CallError> {
         let deadline = Instant::now() + CONNECT_PATIENCE;
         let (stream, card) = self.connect(deadline, Called::Member).await?;
@@ -101,15 +102,15 @@ impl Link {
         Ok(card)
     }
 
-    /// Connects, unless it is connected already.
+    /// Connects if there is no connection yet.
     pub(crate) async fn be_connected(&mut self) -> Result<(), CallError> {
         let stream = self.ready(Instant::now() + CONNECT_PATIENCE).await?;
         self.keep(stream);
         Ok(())
     }
 
-    /// Asks, within a time. A connection on which anything goes wrong, or whose call is dropped before
-    /// its answer came, is not used again.
+    /// Sends a request and waits for the response, with a timeout. The connection is discarded if it fails or times
+    /// out, or if the future is dropped before the response arrives.
     pub(crate) async fn call(
         &mut self,
         request: &Request,
@@ -127,7 +128,7 @@ impl Link {
         response
     }
 
-    /// Sends a snapshot behind its announcement. There is a time for each step, not for the whole.
+    /// Sends a snapshot request followed by its chunks. Timeouts apply per step, not to the whole transfer.
     pub(crate) async fn send_snapshot(
         &mut self,
         request: &Request,
@@ -141,7 +142,7 @@ impl Link {
             self.send_parts(&mut writer, parts).await?;
             return self.answer(&mut reader, Instant::now() + INSTALL_PATIENCE).await;
         }
-        // A peer that is gone, or has failed, is noticed while there is still something to send.
+        // Read while sending, so that a dead or failed peer is detected before the transfer ends.
         let answer = self.answer(&mut reader, Instant::now() + LIVELY_INSTALL_PATIENCE);
         tokio::pin!(answer);
         tokio::select! {
@@ -175,18 +176,18 @@ impl Link {
         Ok(())
     }
 
-    /// For the next question.
+    /// Stores the connection for the next request.
     pub(super) fn keep(&self, stream: BufStream<Stream>) {
         *self.idle.lock() = Some(stream);
     }
 
-    /// The connection, or a new one.
+    /// Takes the idle connection, or opens a new one.
     pub(super) async fn ready(
         &mut self,
         deadline: Instant,
     ) -> Result<BufStream<Stream>, CallError> {
         if let Some(mut stream) = self.idle.get_mut().take()
-            // Nothing comes unasked but its end.
+            // An idle connection only becomes readable when it is closed.
             && stream.fill_buf().now_or_never().is_none()
         {
             return Ok(stream);
@@ -195,24 +196,25 @@ impl Link {
         Ok(self.connect(deadline, Called::Member).await?.0)
     }
 
-    /// Whether the peer gives signs of life while it works at an answer.
+    /// Whether the peer sends keep-alives while it handles a request.
     fn is_lively(&self) -> bool {
         self.versions.1 >= super::lively::SINCE_PROTOCOL
     }
 
-    /// The level may have been raised, and the peer be of a build that does not know it.
+    /// Checks that the peer supports the request and the active feature level, which may have been raised since the
+    /// handshake.
     pub(super) fn check(&self, request: &Request) -> Result<(), CallError> {
         let (versions, protocol) = &self.versions;
         let since = request.since_protocol();
         let speaks = if since > *protocol {
-            Err(format!("it speaks peer protocol {protocol}, this message is of {since}"))
+            Err(format!("it uses peer protocol {protocol}, but this message requires {since}"))
         } else {
             versions.follows(self.own.replica.level())
         };
         speaks.map_err(|why| CallError::Failed(self.peer, why))
     }
 
-    /// Sends a question; gives its length.
+    /// Sends a request and returns its size in bytes.
     pub(super) async fn send(
         &self,
         stream: &mut (impl AsyncWrite + Unpin),
@@ -246,7 +248,7 @@ impl Link {
         };
         let broken = |why: &str| CallError::Broken(peer, frame::invalid(why));
         if kind != Kind::Response {
-            return Err(broken(&format!("{kind:?} came instead of an answer")));
+            return Err(broken(&format!("received {kind:?} instead of a response")));
         }
         match Response::decode(&bytes).map_err(|why| broken(&why))? {
             Response::Failed(why) => Err(CallError::Failed(peer, why)),
@@ -254,7 +256,7 @@ impl Link {
         }
     }
 
-    /// Goes through the peer's addresses until one leads to it; the error is that of the first one.
+    /// Tries the peer's addresses in order. If all of them fail, returns the first error.
     async fn connect(
         &mut self,
         deadline: Instant,
@@ -279,7 +281,7 @@ impl Link {
                 }
             }
         }
-        let nowhere = || CallError::Failed(self.peer, "nobody knows where it is".to_owned());
+        let nowhere = || CallError::Failed(self.peer, "its address is unknown".to_owned());
         Err(failed.unwrap_or_else(nowhere))
     }
 
@@ -290,7 +292,7 @@ impl Link {
         called: Called,
     ) -> Result<(BufStream<Stream>, PeerCard), CallError> {
         if self.own.removal.is_known() {
-            // It would be told so each time.
+            // Every peer would reject a removed node again.
             let error = HandshakeError::Removed;
             return Err(CallError::Connect(self.peer, address.to_owned(), error));
         }
@@ -311,7 +313,7 @@ impl Link {
             }
             Ok(Err(error)) => {
                 if !matches!(error, HandshakeError::Io(_)) {
-                    crate::seldom!(warn, error; peer = self.peer, %error, "a peer and this node don't go together");
+                    crate::seldom!(warn, error; peer = self.peer, %error, "handshake with a peer was rejected");
                 }
                 Err(CallError::Connect(self.peer, address.to_owned(), error))
             }
@@ -320,7 +322,8 @@ impl Link {
     }
 }
 
-/// One address being tried. Unless it is ended in time it was silent, also when nobody waits for it any more.
+/// Guard for a connection attempt to one address. If it is dropped unfinished, by a timeout or by cancellation, the
+/// address is recorded as unresponsive.
 struct Trial(Option<(Arc<Whereabouts>, u64, String)>);
 
 impl Trial {
@@ -348,8 +351,8 @@ impl Drop for Trial {
     }
 }
 
-/// What the other side answers to what this one said of itself; whoever does not understand that is of the
-/// first builds.
+/// Reads the peer's response to this node's `Introduce` request and negotiates the protocol. A peer that does not
+/// understand the request runs one of the earliest builds.
 async fn introduced(
     stream: &mut BufStream<Stream>,
     own: &Identity,
@@ -358,7 +361,7 @@ async fn introduced(
     let Some(said) = said else { return Ok((Versions::first(), 1)) };
     let (kind, bytes) = frame::read(stream, FRAME_BYTES_MAX).await?;
     if kind != Kind::Response {
-        return Err(frame::invalid("a frame that is no answer").into());
+        return Err(frame::invalid("expected a response frame").into());
     }
     let theirs = match Response::decode(&bytes).map_err(HandshakeError::Refused)? {
         Response::Introduced(versions) => versions,

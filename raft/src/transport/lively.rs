@@ -1,8 +1,7 @@
-//! Signs of life of whoever works at an answer.
+//! Keep-alives that a node sends while it handles a peer's request.
 //!
-//! A slow disk may take minutes to install a snapshot, and an answer that got lost never comes: only a sign of life
-//! tells one from the other. The answering end gives one each second, so the asking end need not wait long for
-//! somebody who is silent.
+//! Installing a snapshot on a slow disk can take minutes, and without keep-alives that is indistinguishable from a lost
+//! response. The server sends one every second, so the client can use a short timeout for an unresponsive peer.
 
 use std::future::Future;
 use std::time::Duration;
@@ -12,12 +11,12 @@ use tokio::time::timeout;
 
 use super::frame::{self, Kind};
 
-/// The peer protocol in which there are such signs.
+/// The peer protocol version that introduced keep-alives.
 pub(crate) const SINCE_PROTOCOL: u32 = 3;
-/// Time between two signs.
+/// Interval between keep-alives.
 const PERIOD: Duration = Duration::from_secs(1);
 
-/// Does the work to its end, and tells `to` meanwhile that it is being done, if it understands that.
+/// Runs `work` to completion, meanwhile sending keep-alives to `to` if the peer supports them.
 pub(crate) async fn at_work<T>(
     to: &mut (impl AsyncWrite + Unpin),
     mut understands: bool,
@@ -29,7 +28,7 @@ pub(crate) async fn at_work<T>(
             return done;
         }
         if understands {
-            // Whoever does not listen any more is told nothing more; the work goes on.
+            // Stop sending keep-alives after a failed write, but finish the work.
             let told = timeout(PERIOD, frame::write(to, Kind::Working, &[])).await;
             understands = matches!(told, Ok(Ok(())));
         }

@@ -1,7 +1,7 @@
-//! What nodes ask each other, and the bytes of it.
+//! Peer requests and responses, and their wire encoding.
 //!
-//! openraft's own types are not sent, as they are not stored: they change between its versions. A
-//! message is a small head in a format of ours, with entries behind it in the form that the log keeps.
+//! openraft's types change between its versions, so they are neither sent nor stored. A message is a small header in
+//! our own format, followed by any entries in the Raft log's storage format.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest,
@@ -18,7 +18,7 @@ use crate::types::members::{Change, MembersView, Verdict};
 use crate::types::versions::{self, Versions};
 use crate::types::{LogId, TypeConfig, Vote};
 
-/// A question to a peer.
+/// A request to a peer.
 #[cfg_attr(test, derive(Debug))]
 pub(crate) enum Request {
     Append(AppendEntriesRequest<TypeConfig>),
@@ -26,55 +26,55 @@ pub(crate) enum Request {
         trial: bool,
         request: VoteRequest<TypeConfig>,
     },
-    /// Proposals of another node for the leader; stamps are still missing.
+    /// Proposals that a follower forwards to the leader, not yet stamped.
     Forward(Entry),
-    /// The index that a linearizable read must have applied.
+    /// Requests the index that must be applied before a linearizable read.
     ReadIndex,
-    /// Its pieces follow (`disk/pieces.rs`).
+    /// Starts a snapshot transfer. The chunks follow (`disk/pieces.rs`).
     Snapshot {
         vote: Vote,
         meta: Vec<u8>,
         head: Head,
     },
-    /// Whether the peer has applied this index; it may wait a little for that.
+    /// Checks whether the peer has applied this index. The peer may wait briefly for it.
     AwaitApplied(u64),
-    /// The leader steps down; the one that is named succeeds it, the others let go of it.
+    /// Leadership transfer. The named node takes over, and the others stop following the old leader.
     Transfer(TransferLeaderRequest<TypeConfig>),
-    /// Who is in the cluster, as the leader sees it.
+    /// Requests the leader's view of the membership.
     Members,
-    /// A change of the membership, to be made within so many milliseconds.
+    /// Requests a membership change, with a timeout in milliseconds.
     Change {
         change: Change,
         patience_ms: u64,
     },
-    /// What the caller speaks and knows: the first message of a connection (`types/versions.rs`).
+    /// The client's supported versions. This is the first message on a connection (`types/versions.rs`).
     Introduce(Versions),
-    /// Something beside the log (`notices.rs`).
+    /// A message that bypasses the Raft log (`notices.rs`).
     Notice(Vec<u8>),
 }
 
-/// A peer's answer.
+/// A response from a peer.
 #[cfg_attr(test, derive(Debug))]
 pub(crate) enum Response {
     Append(AppendEntriesResponse<TypeConfig>),
     Vote(VoteResponse<TypeConfig>),
-    /// The entry with the forwarded proposals is committed at this index; `None`: not taken, ask the
-    /// leader that is known then.
+    /// The index at which the forwarded proposals were committed. `None` if they were not accepted: retry with the
+    /// current leader.
     Forward(Option<u64>),
     ReadIndex(Option<u64>),
     Snapshot(SnapshotResponse<TypeConfig>),
     Applied(bool),
-    /// The peer has done its part of a transfer, or why not.
+    /// Whether the peer accepted the leadership transfer.
     Transferred(bool),
     Members(MembersView),
     Change(Verdict),
-    /// What the peer speaks and knows.
+    /// The peer's supported versions.
     Introduced(Versions),
-    /// The two can't stand in one cluster; the connection ends.
+    /// The two nodes are incompatible, and the connection is closed.
     Refused(String),
-    /// What the peer says to a notice; `None`: nobody listens there.
+    /// The peer's reply to a notice. `None` if it has no handler.
     Noticed(Option<Vec<u8>>),
-    /// The peer can't answer; consensus has stopped there, or the question made no sense.
+    /// The peer could not handle the request: consensus has stopped there, or the request was invalid.
     Failed(String),
 }
 
@@ -135,8 +135,8 @@ enum ResponseHead {
 }
 
 impl Request {
-    /// The peer protocol that brought this message: it is not sent to whoever does not speak that. The first
-    /// message of a connection is, since the answer tells.
+    /// Returns the peer protocol version that introduced this message. Peers on an older version are not sent it.
+    /// `Introduce` is always sent, because its response reveals the peer's version.
     pub(crate) fn since_protocol(&self) -> u32 {
         match self {
             Self::Append(_)
@@ -210,7 +210,7 @@ impl Request {
                 let mut entries = Vec::with_capacity(lengths.len());
                 for length in lengths {
                     let cut = rest.split_at_checked(length as usize);
-                    let (entry, behind) = cut.ok_or("an entry is cut")?;
+                    let (entry, behind) = cut.ok_or("truncated entry")?;
                     entries.push(LogRecord::decode(entry)?.0);
                     rest = behind;
                 }
@@ -245,7 +245,7 @@ impl Request {
             RequestHead::Members => Self::Members,
             RequestHead::Change { change, patience_ms } => Self::Change { change, patience_ms },
         };
-        if rest.is_empty() { Ok(request) } else { Err("bytes are left over".to_owned()) }
+        if rest.is_empty() { Ok(request) } else { Err("trailing bytes after the message".to_owned()) }
     }
 }
 
@@ -319,7 +319,7 @@ mod tests {
         let entry = Entry { floors: vec![floor], proposals: Vec::new() };
         let bytes = Request::Forward(entry.clone()).encode().unwrap();
         let Ok(Request::Forward(again)) = Request::decode(&bytes) else {
-            panic!("another message")
+            panic!("unexpected message")
         };
         assert_eq!(again, entry);
     }
@@ -331,6 +331,6 @@ mod tests {
             assert!(Request::decode(bytes).is_err());
             assert!(Response::decode(bytes).is_err());
         }
-        assert!(Request::decode(&[&bytes[..], &[0]].concat()).is_err(), "bytes left over");
+        assert!(Request::decode(&[&bytes[..], &[0]].concat()).is_err(), "trailing bytes");
     }
 }

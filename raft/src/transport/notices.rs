@@ -1,9 +1,8 @@
-//! Notices: what nodes tell each other beside the log. They decide nothing, and may get lost.
+//! Notices: best-effort messages between nodes that bypass the Raft log and do not affect the replicated state.
 //!
-//! A notice is bytes that mean nothing here, at most [`NOTICE_BYTES_MAX`] of them, and has an answer of the
-//! same kind. It goes over a connection of its own to each peer, so that it waits for nothing of consensus and
-//! nothing of consensus waits for it; one notice at a time. Who has not answered in time may have heard it or
-//! not.
+//! A notice and its reply are opaque byte strings of at most [`NOTICE_BYTES_MAX`]. Notices use a dedicated connection
+//! to each peer, one at a time, so that they and consensus traffic never block each other. After a timeout, the peer
+//! may or may not have received the notice.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -18,38 +17,38 @@ use super::link::{CallError, Link};
 use super::message::{Request, Response};
 use super::peers::Peers;
 
-/// Bytes of a notice, and of its answer.
+/// Maximum size of a notice or its reply.
 pub const NOTICE_BYTES_MAX: usize = 64 * 1024;
 
-/// Answers what another node tells; must not block.
+/// Handles a notice from another node and returns the reply. Must not block.
 pub type Listener = Box<dyn Fn(NodeId, &[u8]) -> Vec<u8> + Send + Sync>;
 
-/// Who listens on this node, and its ways to the others.
+/// This node's notice handler, and its notice links to peers.
 #[derive(Default)]
 pub(crate) struct Notices {
     listener: OnceLock<Listener>,
-    /// By peer, as many as there ever were members. Taken for one notice at a time.
+    /// Links by peer, bounded by the number of nodes that were ever members. Each is locked for one notice at a time.
     ways: Mutex<BTreeMap<u64, Arc<tokio::sync::Mutex<Option<Link>>>>>,
 }
 
 impl Notices {
-    /// False if somebody listens already.
+    /// Installs the handler. Returns false if one is already installed.
     pub(crate) fn listen(&self, listener: Listener) -> bool {
         self.listener.set(listener).is_ok()
     }
 
-    /// What this node says to a peer's notice.
+    /// Handles a notice from a peer.
     pub(crate) fn answer(&self, from: u64, notice: &[u8]) -> Response {
         if notice.len() > NOTICE_BYTES_MAX {
             return Response::Failed(format!("a notice of {} bytes is too large", notice.len()));
         }
-        // A node that is still starting has no sockets to tell.
+        // A node that is still starting has no handler, and no sockets to notify.
         let answer = self.listener.get().map(|listener| listener(NodeId(from), notice));
         Response::Noticed(answer.filter(|answer| answer.len() <= NOTICE_BYTES_MAX))
     }
 
-    /// Tells these peers at once, each within `patience` and the time that the way takes; gives the answers of those
-    /// that listen.
+    /// Sends a notice to the given peers concurrently. The timeout for each is `patience` plus an allowance for its
+    /// round-trip time. Returns the replies of the peers that have a handler.
     pub(crate) async fn tell(
         &self,
         peers: &Peers,
@@ -58,17 +57,17 @@ impl Notices {
         patience: Duration,
     ) -> BTreeMap<NodeId, Vec<u8>> {
         let telling = to.iter().map(|peer| async move {
-            // To a far peer the connection alone may take longer.
+            // For a distant peer, connecting alone can take longer than the timeout.
             let patience = patience + 4 * peers.own.distances.there_and_back(peer.0);
             let told = timeout(patience, self.tell_one(peers, peer.0, notice, patience)).await;
             match told {
                 Ok(Ok(answer)) => answer.map(|answer| (*peer, answer)),
                 Ok(Err(error)) => {
-                    tracing::debug!(peer = peer.0, %error, "a peer has not heard a notice");
+                    tracing::debug!(peer = peer.0, %error, "failed to deliver a notice");
                     None
                 }
                 Err(_) => {
-                    tracing::debug!(peer = peer.0, "a peer has not answered a notice in time");
+                    tracing::debug!(peer = peer.0, "notice timed out");
                     None
                 }
             }
@@ -86,7 +85,7 @@ impl Notices {
         let way = self.ways.lock().entry(peer).or_default().clone();
         let mut way = way.lock().await;
         let request = Request::Notice(notice.to_vec());
-        // A connection that was made for an earlier notice may have died with the peer's last process.
+        // A cached connection may have been closed by a restart of the peer.
         if let Some(mut link) = way.take() {
             match link.call(&request, patience).await {
                 Ok(response) => {
@@ -107,10 +106,10 @@ impl Notices {
 fn answer_in(peer: u64, response: Response) -> Result<Option<Vec<u8>>, CallError> {
     match response {
         Response::Noticed(answer) => Ok(answer),
-        _ => Err(CallError::Failed(peer, "it answers another question".to_owned())),
+        _ => Err(CallError::Failed(peer, "unexpected response type".to_owned())),
     }
 }
 
 fn nowhere(peer: u64) -> CallError {
-    CallError::Failed(peer, "nobody knows where it is".to_owned())
+    CallError::Failed(peer, "its address is unknown".to_owned())
 }

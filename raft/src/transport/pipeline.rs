@@ -1,6 +1,6 @@
-//! Questions that do not wait for the answers to those before them: one connection, on which answers come in order.
+//! Request pipelining: sends requests on one connection without waiting for earlier responses, which arrive in order.
 //!
-//! Every build answers so, since it reads a question only after it has answered the one before.
+//! Every build supports this, because a server reads a request only after responding to the previous one.
 
 use std::future::ready;
 use std::pin::Pin;
@@ -16,12 +16,13 @@ use tokio::time::Instant;
 use super::link::{CONNECT_PATIENCE, CallError, Link, SLOWEST};
 use super::message::{Request, Response};
 
-/// Questions without an answer; one more waits.
+/// Maximum number of requests in flight. Further requests wait.
 const UNANSWERED_MAX: usize = 16;
 
 impl Link {
-    /// Asks all of these, and gives the answers. The first error is the last that comes; each answer has this time from the
-    /// one before. Nothing is connected before there is a question: whoever asks a peer that is away pauses before it.
+    /// Sends the requests and returns a stream of responses. The first error is final. Each response's timeout starts
+    /// at the previous response. Does not connect until there is a request, because callers back off from an
+    /// unreachable peer by delaying it.
     pub(crate) async fn pipeline<'a>(
         &'a mut self,
         questions: impl Stream<Item = Request> + Send + Unpin + 'a,
@@ -58,7 +59,7 @@ impl Link {
             async move {
                 let Some(bytes) = asked.recv().await else {
                     let writer = ended.lock().take();
-                    // Nothing is on its way: whoever asks next may use it.
+                    // Nothing is in flight, so the connection can be reused.
                     if let Some(writer) = writer {
                         link.keep(reader.unsplit(writer));
                     }
@@ -85,7 +86,7 @@ mod tests {
     use crate::ground::Tcp;
     use crate::state::Replica;
 
-    /// A way to a port at which nobody listens.
+    /// Returns a link to a closed port.
     fn to_nobody() -> Link {
         let place = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
         let own = Identity {
@@ -109,6 +110,6 @@ mod tests {
         let none = link.pipeline(stream::empty(), CONNECT_PATIENCE).await;
         assert_eq!(none.unwrap_or_else(|error| panic!("{error}")).count().await, 0);
         let one = stream::iter([Request::AwaitApplied(1)]);
-        assert!(link.pipeline(one, CONNECT_PATIENCE).await.is_err(), "nobody is there");
+        assert!(link.pipeline(one, CONNECT_PATIENCE).await.is_err(), "nothing listens on the port");
     }
 }

@@ -1,9 +1,9 @@
-//! Knowing that a node was removed.
+//! Detects that a node was removed from the cluster.
 //!
-//! It follows from the replicated state alone: a node that announced itself in the log was a member then, and
-//! ids never come back, so one that is known to the machine and not in the membership was removed. Whoever
-//! has that state says so to the removed node, which may never have heard of it: consensus stops sending to
-//! a node the moment it is out.
+//! Removal follows from the replicated state alone. A node that announced itself in the Raft log was a member at that
+//! time, and node ids are never reused, so a node that the state machine knows but the membership lacks was removed.
+//! Any node with that state informs the removed node, which might otherwise never find out: Raft stops replicating to a
+//! node as soon as it is removed.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -13,34 +13,34 @@ use tokio::time::sleep;
 use super::handshake::Identity;
 use super::peers::Peers;
 
-/// Pause between two looks.
+/// Interval between checks.
 const LOOK_PERIOD: Duration = Duration::from_millis(200);
-/// A member is asked on each of so many looks.
+/// Number of checks between probes of a member.
 const ASK_EACH: u32 = 5;
 
-/// The state of a node's own removal.
+/// Flag that records this node's own removal.
 #[derive(Default)]
 pub(crate) struct Removal(AtomicBool);
 
 impl Removal {
-    /// It is certain.
+    /// Records that this node was removed, and logs it once.
     pub(crate) fn told(&self) {
         if !self.0.swap(true, Ordering::AcqRel) {
             tracing::error!(
-                "this node was removed from the cluster: it serves nobody any more and does not come back. \
-                 Stop it; to use the machine again, start an empty data folder under a new node id"
+                "this node was removed from the cluster: it no longer serves requests and cannot rejoin. Stop it; \
+                 to reuse the host, start with an empty data directory under a new node id"
             );
         }
     }
 
-    /// Whether that is known.
+    /// Whether this node is known to have been removed.
     pub(crate) fn is_known(&self) -> bool {
         self.0.load(Ordering::Acquire)
     }
 }
 
 impl Identity {
-    /// Whether the state here says that this node was removed.
+    /// Whether the local state shows that the given node was removed.
     pub(crate) fn has_removed(&self, node: u64) -> bool {
         let state = self.replica.read();
         let members = state.members.membership();
@@ -49,7 +49,7 @@ impl Identity {
             && state.machine.nodes().any(|known| known.id.0 == node)
     }
 
-    /// Whether this very node was removed, by its own state or by a member's word.
+    /// Whether this node was removed, according to its own state or to a member.
     pub(crate) fn has_removed_me(&self) -> bool {
         if !self.removal.is_known() && self.has_removed(self.node) {
             self.removal.told();
@@ -58,8 +58,8 @@ impl Identity {
     }
 }
 
-/// Waits until this node is known to be removed; meanwhile, as nobody talks to it then, it asks the others
-/// in turn.
+/// Waits until this node is known to have been removed. Probes the other members in turn, because they do not contact a
+/// removed node.
 pub(crate) async fn removed(peers: &Peers) {
     let own = &peers.own;
     let mut asked = 0;
@@ -77,7 +77,7 @@ pub(crate) async fn removed(peers: &Peers) {
             let next = others.get(asked % others.len().max(1));
             asked += 1;
             if let Some(mut link) = next.and_then(|next| peers.link(*next)) {
-                // What it says is noted where it is heard.
+                // The handshake itself records a `Removed` response.
                 let _ = link.greet().await;
             }
         }

@@ -1,14 +1,14 @@
-//! Where peers are reached.
+//! Address book for peers.
 //!
-//! **The membership says it**, once it was changed since the cluster was formed. Until then its addresses are those
-//! of the forming node's `PEERS`, and each node's own list is as good, or better: nodes may see each other under
-//! different addresses. Otherwise `PEERS` is for first contact: for a node that is in no cluster yet, and for a cluster
-//! that has moved as a whole, so that what the membership says leads nowhere any more. In between stand addresses
-//! that this node was told and the membership doesn't have yet: of a change that waits for the very node which has moved.
+//! **The membership is authoritative** once it has changed since the cluster was formed. Until then it holds the
+//! addresses from the forming node's `PEERS`, and each node prefers its own list, because nodes may reach each other at
+//! different addresses. After that, `PEERS` is only for first contact: for a node that is not in a cluster yet, and for
+//! a cluster that has moved as a whole, so that the membership's addresses are all stale. Between the two come pending
+//! addresses, which are not in the membership yet because the change is waiting for the node that moved.
 //!
-//! Whoever calls goes through a peer's addresses in order. One that refuses costs nothing, so the next one is tried at
-//! once; one that says nothing costs the caller's time, and the next call begins behind it. Who answers proves at the
-//! handshake who it is.
+//! A client tries a peer's addresses in order. If one refuses the connection, the next is tried immediately. If one
+//! times out, the next attempt starts at the address after it. The handshake verifies the identity of the node that was
+//! reached.
 
 use std::collections::BTreeMap;
 
@@ -19,18 +19,18 @@ use crate::state::Replica;
 /// The addresses of all peers.
 pub(crate) struct Whereabouts {
     replica: Replica,
-    /// By `PEERS`.
+    /// Addresses from `PEERS`.
     listed: BTreeMap<u64, String>,
-    /// By peer; as many as there ever were members.
+    /// State by peer. Bounded by the number of nodes that were ever members.
     places: Mutex<BTreeMap<u64, Place>>,
 }
 
-/// What is known beside membership and settings.
+/// Address state of a peer, in addition to the membership and the settings.
 #[derive(Default)]
 struct Place {
-    /// An address that a change of the membership is about.
+    /// Address from a pending membership change.
     told: Option<String>,
-    /// Where the next call begins, and what the membership said when that was found out.
+    /// The address to try first, and the membership's address at the time that it was chosen.
     first: Option<(String, Option<String>)>,
 }
 
@@ -39,22 +39,23 @@ impl Whereabouts {
         Self { replica, listed, places: Mutex::default() }
     }
 
-    /// Where the settings say that this peer is.
+    /// Returns the peer's address from the settings.
     pub(crate) fn listed(&self, peer: u64) -> Option<&String> {
         self.listed.get(&peer)
     }
 
-    /// Where the membership says that this peer is, and whether it was changed since the cluster was formed.
+    /// Returns the peer's address in the membership, and whether the membership has changed since the cluster was
+    /// formed.
     fn agreed(&self, peer: u64) -> (Option<String>, bool) {
         let state = self.replica.read();
         let member = state.members.membership().get_node(&peer);
         let address = member.map(|member| member.address.clone());
-        // A cluster is formed by its first entry.
+        // The first log entry forms the cluster.
         let changed = state.members.log_id().is_some_and(|at| at.index > 0);
         (address.filter(|address| !address.is_empty()), changed)
     }
 
-    /// All addresses of a peer, in the order in which they are tried.
+    /// Returns all addresses of a peer, in the order in which to try them.
     pub(crate) fn of(&self, peer: u64) -> Vec<String> {
         let (agreed, changed) = self.agreed(peer);
         let places = self.places.lock();
@@ -69,7 +70,7 @@ impl Whereabouts {
                 all.push(address);
             }
         }
-        // What was found out under another word of the membership is out of date.
+        // The preference is stale if the membership's address has changed since.
         if let Some((first, under)) = place.and_then(|place| place.first.as_ref())
             && *under == agreed
             && let Some(at) = all.iter().position(|address| address == first)
@@ -79,20 +80,20 @@ impl Whereabouts {
         all
     }
 
-    /// A peer is said to be there, and the membership may not have it yet.
+    /// Records an address for a peer that the membership may not have yet.
     pub(crate) fn told(&self, peer: u64, address: &str) {
-        // Consensus says it, too, and may not wait for the state.
+        // Consensus also calls this, so it must not take the state lock.
         if !address.is_empty() {
             self.places.lock().entry(peer).or_default().told = Some(address.to_owned());
         }
     }
 
-    /// The peer was reached at this address: the next call begins there.
+    /// Records that the peer was reached at this address, so that the next attempt starts there.
     pub(crate) fn reached(&self, peer: u64, address: &str) {
         self.begin_at(peer, address);
     }
 
-    /// This address took all of a caller's time: the next call begins behind it.
+    /// Records that this address timed out, so that the next attempt starts at the following one.
     pub(crate) fn silent(&self, peer: u64, address: &str) {
         let all = self.of(peer);
         if let Some(at) = all.iter().position(|it| it == address) {
@@ -125,7 +126,7 @@ mod tests {
     use crate::types::Membership;
     use crate::types::StoredMembership;
 
-    /// The membership of this index says that node 2 is there.
+    /// Sets a membership at this index in which node 2 has the given address.
     fn is_at(replica: &Replica, index: u64, address: &str) {
         let member = Member { address: address.to_owned(), ..Member::default() };
         let nodes = BTreeMap::from([(2, member)]);

@@ -1,30 +1,30 @@
-//! What callers are told: the answer to a command, and what was read.
+//! Results returned to callers: command outcomes and local reads.
 
 use serverv2_machine::{Rejection, Reply};
 
-/// What became of a command, wherever it was applied first.
+/// Outcome of a command, from the first time it was applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answer {
-    /// Index of the entry that gave the answer; a local read sees it.
+    /// Index of the entry that produced the outcome. Local reads reflect that entry.
     pub index: u64,
-    /// The answer; a refusal changed nothing.
+    /// The reply, or a rejection. A rejected command changed nothing.
     pub outcome: Result<Reply, Rejection>,
 }
 
-/// A success.
+/// Result of a successful command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Committed<R> {
-    /// Index of the entry that gave the answer.
+    /// Index of the entry that produced the reply.
     pub index: u64,
-    /// The command's own reply.
+    /// The command's typed reply.
     pub reply: R,
 }
 
-/// Something read, and when.
+/// A value read from the state, with the index at which it was read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamped<T> {
-    /// The state of exactly this index was read.
+    /// The applied index at the time of the read.
     pub index: u64,
-    /// What was read.
+    /// The value.
     pub value: T,
 }
