@@ -1,10 +1,10 @@
-//! Records: what outlives every session. The machine reads and writes them through a trait that the
-//! applier hands in, so they can live in memory or on disk; such a read is as deterministic as memory.
+//! Records: the data that outlives sessions. The state machine accesses them through a trait that the caller provides,
+//! so they can be in memory or on disk. Reads are deterministic either way.
 //!
-//! They are one ordered space of keys. A key's first byte is its *kind* ([`Kind`]), and all keys of a
-//! kind have one length, so a range within a kind is the same in memory and on every disk. What a kind
-//! means stands in the file of its area; here are the space itself, its counters, and *blobs*: values
-//! too large for one record, cut into pieces.
+//! Records form one ordered key space. The first byte of a key is its *kind* ([`Kind`]). All keys of a kind have the
+//! same length, so a range within a kind has the same order in memory and in every storage engine. Each kind is
+//! interpreted by the module for its subject. This module defines the key space, its counters, and the keys of *blobs*:
+//! values too large for one record, which are split into chunks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,19 +17,19 @@ use crate::codec::{self, CodecError};
 use crate::ids::{Email, PlayerId};
 use crate::limits::RECORD_BYTES_MAX;
 
-/// Names the format of a stored account.
+/// Format version of a stored account.
 const PLAYER_FORMAT: u8 = 1;
 
-/// A record's value; layers and readers share it.
+/// A record's value, shared between storage layers and readers.
 pub type Value = Arc<[u8]>;
 
 /// A key and its value.
 pub type KeyValue = (Vec<u8>, Value);
 
-/// Records in the order of their keys, or against it.
+/// Iterator over records in ascending or descending key order.
 pub type RecordIter<'a> = Box<dyn Iterator<Item = KeyValue> + 'a>;
 
-/// What a key is about: its first byte, and how many bytes follow. Append-only.
+/// A kind of key: its first byte and the number of bytes that follow. Append-only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Kind {
     tag: u8,
@@ -37,59 +37,59 @@ pub struct Kind {
 }
 
 impl Kind {
-    /// All accounts, by id.
+    /// Accounts, by id.
     pub(crate) const PLAYER: Self = Self::new(b'p', PLAYER_KEY);
-    /// Whose an e-mail address is, by the address's hash: all keys of a kind have one length.
+    /// The owner of an email address. Keyed by the address's hash, because keys have a fixed length.
     pub(crate) const EMAIL: Self = Self::new(b'e', EMAIL_KEY);
-    /// Numbers of everything, by [`Counter`].
+    /// Counters, by [`Counter`].
     pub(crate) const COUNTER: Self = Self::new(b'c', 1);
     /// Battle reports, by number.
     pub(crate) const REPORT: Self = Self::new(b'r', NUMBER_KEY);
-    /// The number of a report, by its public id.
+    /// Report numbers, by public id.
     pub(crate) const REPORT_ID: Self = Self::new(b'i', 16);
-    /// Messages of a report: a blob.
+    /// A report's messages, as a blob.
     pub(crate) const REPORT_PIECE: Self = Self::new(b'a', BLOB_KEY);
-    /// The number of a report, by player and the player's own number of it.
+    /// Report numbers, by player and per-player sequence number.
     pub(crate) const PLAYER_REPORT: Self = Self::new(b'b', PLAYER_KEY + NUMBER_KEY);
-    /// What is known of a player's reports, by his id.
+    /// Each player's report index and statistics, by player id.
     pub(crate) const OF_PLAYER: Self = Self::new(b's', PLAYER_KEY);
-    /// How many of the ended battles began on a day.
+    /// Number of ended battles, by the day on which they started.
     pub(crate) const REPORT_DAY: Self = Self::new(b'd', 4);
     /// Numbers of the reports whose battles have not ended.
     pub(crate) const OPEN_REPORT: Self = Self::new(b'o', NUMBER_KEY);
-    /// Reports whose messages are still to be rendered, by number.
+    /// Reports whose messages have yet to be rendered, by number.
     pub(crate) const PENDING_REPORT: Self = Self::new(b'q', NUMBER_KEY);
-    /// What they are rendered from: a blob.
+    /// The set-up and inputs of a pending report, as a blob.
     pub(crate) const PENDING_PIECE: Self = Self::new(b'w', BLOB_KEY);
-    /// Packs that the cluster keeps, by the hash of their references.
+    /// Stored packs, by the hash of their reference.
     pub(crate) const PACK: Self = Self::new(b'k', PACK_KEY);
-    /// The bytes of a pack: a blob, whose parts begin at pieces of their own.
+    /// A pack's bytes, as a blob in which each part starts a new chunk.
     pub(crate) const PACK_PIECE: Self = Self::new(b'l', BLOB_KEY);
-    /// Why the battle of a report could not go on, by number.
+    /// Error messages of failed battles, by report number.
     pub(crate) const REPORT_FAULT: Self = Self::new(b'f', NUMBER_KEY);
 
     /// Ratings, by player and the hash of the rule set's id.
     pub(crate) const RATING: Self = Self::new(b'g', PLAYER_KEY + SET_KEY);
-    /// Players in the order of a leaderboard: by rule set, rating, games and player.
+    /// The leaderboard index: by rule set, rating, games played and player.
     pub(crate) const RATING_PLACE: Self = Self::new(b'h', SET_KEY + 2 + 4 + PLAYER_KEY);
-    /// How many players have a rating, or one of a block of them, by rule set.
+    /// Number of players with a rating or in a block of ratings, by rule set.
     pub(crate) const RATING_COUNT: Self = Self::new(b'j', SET_KEY + 1 + 2);
-    /// Battles that changed a rating, by player, rule set and the player's own number of it.
+    /// Rating history, by player, rule set and per-player sequence number.
     pub(crate) const RATED_GAME: Self = Self::new(b'm', PLAYER_KEY + SET_KEY + 4);
-    /// Whom a player does not want to meet, by both players.
+    /// Blocks between players, by both player ids.
     pub(crate) const BLOCK: Self = Self::new(b'n', 2 * PLAYER_KEY);
-    /// Ratings of which the database that keeps the accounts does not know yet.
+    /// Ratings that have not been written to the external database yet.
     pub(crate) const UNKEPT_RATING: Self = Self::new(b't', PLAYER_KEY + SET_KEY);
     /// Bans, by player or network.
     pub(crate) const BAN: Self = Self::new(b'u', BAN_KEY);
-    /// When bans end, by that and by player or network.
+    /// Ban expiry index, by expiry time and player or network.
     pub(crate) const BAN_END: Self = Self::new(b'v', NUMBER_KEY + BAN_KEY);
-    /// [`ReportDetails`](crate::ReportDetails), by the report's number.
+    /// [`ReportDetails`](crate::ReportDetails), by report number.
     pub(crate) const REPORT_DETAILS: Self = Self::new(b'x', NUMBER_KEY);
-    /// Pieces of checkpoints, by room, input number and piece number.
+    /// Chunks of checkpoints, by room, input number and chunk number.
     pub(crate) const CHECKPOINT: Self = Self::new(b'y', crate::ids::NANO_ID_LEN + 4 + 1);
 
-    /// All of them, in the order of their first bytes.
+    /// All kinds, ordered by their first byte.
     pub(crate) const ALL: [Self; 25] = [
         Self::REPORT_PIECE,
         Self::PLAYER_REPORT,
@@ -122,14 +122,14 @@ impl Kind {
         Self { tag, rest }
     }
 
-    /// The key with these parts, one behind the other.
+    /// Builds a key by concatenating these parts.
     pub(crate) fn key(self, parts: &[&[u8]]) -> Vec<u8> {
         let key = [&[&[self.tag][..]], parts].concat().concat();
-        debug_assert_eq!(key.len(), 1 + self.rest, "all keys of a kind have one length");
+        debug_assert_eq!(key.len(), 1 + self.rest, "all keys of a kind must have the same length");
         key
     }
 
-    /// The first and the last key that can begin with these parts.
+    /// Returns the first and last possible keys with this prefix.
     pub(crate) fn span(self, parts: &[&[u8]]) -> (Vec<u8>, Vec<u8>) {
         let mut first = [&[&[self.tag][..]], parts].concat().concat();
         let mut last = first.clone();
@@ -139,75 +139,75 @@ impl Kind {
     }
 }
 
-/// Bytes of an e-mail address's hash in a key.
+/// Length of an email address's hash in a key.
 const EMAIL_KEY: usize = 32;
-/// Bytes of a pack reference's hash in a key.
+/// Length of a pack reference's hash in a key.
 const PACK_KEY: usize = 32;
-/// Bytes of the hash of a rule set's id in a key.
+/// Length of a rule set id's hash in a key.
 const SET_KEY: usize = 8;
-/// Bytes of a number in a key.
+/// Length of a number in a key.
 const NUMBER_KEY: usize = 8;
-/// Bytes of a blob's piece in a key: the number of what it belongs to, and the piece's own.
+/// Length of a chunk's id in a key: the blob's number followed by the chunk's.
 const BLOB_KEY: usize = NUMBER_KEY + 2;
-/// Bytes of a player's id in a key.
+/// Length of a player id in a key.
 pub(crate) const PLAYER_KEY: usize = crate::ids::NANO_ID_LEN;
-/// Bytes of a banned player or network in a key.
+/// Length of a banned player or network in a key.
 pub(crate) const BAN_KEY: usize = PLAYER_KEY;
 
-/// Numbers that are kept so that nobody has to count. Append-only.
+/// Counters that are stored to avoid scans. Append-only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(crate) enum Counter {
-    /// Accounts.
+    /// Number of accounts.
     Players = 0,
-    /// Number of the oldest report kept; they are dense.
+    /// Number of the oldest stored report. Report numbers are consecutive.
     FirstReport = 1,
     /// Number of the next report.
     NextReport = 2,
-    /// Ended battles whose reports are kept.
+    /// Number of ended battles with a stored report.
     ReportsEnded = 3,
-    /// How long they took in all.
+    /// Total duration of those battles, in seconds.
     ReportSeconds = 4,
-    /// How many different A players they have.
+    /// Number of distinct players in seat A of those battles.
     ReportPlayersA = 5,
-    /// How many different B players they have.
+    /// Number of distinct players in seat B of those battles.
     ReportPlayersB = 6,
-    /// Ended battles that wait to be rendered.
+    /// Number of ended battles waiting to be rendered.
     PendingReports = 7,
-    /// Bytes of what they are rendered from.
+    /// Total size of their set-ups and inputs.
     PendingBytes = 8,
-    /// Bans.
+    /// Number of bans.
     Bans = 9,
-    /// Bytes of all checkpoints.
+    /// Total size of all checkpoints.
     CheckpointBytes = 10,
 }
 
-/// Which way a range is read.
+/// Direction of a range scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// From the smallest key.
+    /// Smallest key first.
     Up,
-    /// From the largest key.
+    /// Largest key first.
     Down,
 }
 
-/// Where records live. Reads give the state at exactly the position being applied, on every node.
+/// Storage for records. On every node, reads return the state at exactly the position being applied.
 ///
-/// The first four are what a store has to offer; the rest is made of them.
+/// An implementation provides the first four methods; the others are built on them.
 pub trait Records {
-    /// A record's value.
+    /// Returns a record's value.
     fn get(&self, key: &[u8]) -> Option<Value>;
 
-    /// Stores a record, new or changed; `None` removes it, if it is there.
+    /// Inserts or updates a record. `None` removes it if it exists.
     fn set(&mut self, key: Vec<u8>, value: Option<Value>);
 
-    /// The records from one key to another, both included and of one kind. Read lazily.
+    /// Iterates lazily over an inclusive range of keys. Both bounds must be of the same kind.
     fn range(&self, from: &[u8], to: &[u8], order: Order) -> RecordIter<'_>;
 
-    /// What is stored was not written by any version of this program: it can't go on.
+    /// Handles a stored value that no version of this program wrote. This is fatal.
     fn unreadable(&self, why: &CodecError) -> !;
 
-    /// All records, however many: for digests, and for who has the time.
+    /// Iterates over all records. This is a full scan, meant for digests and other callers that can afford it.
     fn all(&self) -> RecordIter<'_> {
         Box::new(Kind::ALL.into_iter().flat_map(|kind| {
             let (from, to) = kind.span(&[]);
@@ -215,14 +215,14 @@ pub trait Records {
         }))
     }
 
-    /// The account with this id.
+    /// Returns the account with this id.
     fn player(&self, id: PlayerId) -> Option<Player> {
         let value = self.get(&player_key(id))?;
         Some(Player::decode(&value).unwrap_or_else(|error| self.unreadable(&error)))
     }
 
-    /// Stores an account, new or changed, and whose its address is. That it is nobody else's is for the
-    /// caller to know.
+    /// Inserts or updates an account and its email index entry. The caller must ensure that the email address belongs
+    /// to no other account.
     fn put_player(&mut self, player: &Player) {
         let before = self.player(player.id);
         if before.is_none() {
@@ -241,7 +241,7 @@ pub trait Records {
         self.set(player_key(player.id), Some(player.encode().into()));
     }
 
-    /// Removes an account, and frees its address.
+    /// Removes an account and releases its email address.
     fn remove_player(&mut self, id: PlayerId) {
         let Some(player) = self.player(id) else { return };
         if let Some(email) = &player.email {
@@ -252,20 +252,20 @@ pub trait Records {
         self.set(counter_key(Counter::Players), (count > 0).then(|| number(count)));
     }
 
-    /// The account that this address is bound to.
+    /// Returns the account that this email address is bound to.
     fn player_by_email(&self, email: &Email) -> Option<Player> {
         let value = self.get(&email_key(email.as_str()))?;
         let id = std::str::from_utf8(&value).ok()?.parse().ok()?;
         self.player(id).filter(|player| player.email.as_deref() == Some(email.as_str()))
     }
 
-    /// How many accounts there are.
+    /// Returns the number of accounts.
     fn player_count(&self) -> u64 {
         let value = self.get(&counter_key(Counter::Players));
         value.map_or(0, |value| read_number(&value))
     }
 
-    /// All accounts in the order of their ids, however many; for who has the time.
+    /// Iterates over all accounts in id order. This is a full scan.
     fn players(&self) -> Box<dyn Iterator<Item = Player> + '_> {
         let (from, to) = Kind::PLAYER.span(&[]);
         let decode = |(_, value): KeyValue| {
@@ -275,35 +275,35 @@ pub trait Records {
     }
 }
 
-/// One account. Fields never change; a new version becomes a new type beside it.
+/// An account. Fields never change; a new version is added as a separate type.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Player {
-    /// Its id.
+    /// The player's id.
     pub id: PlayerId,
     /// Display name, 1 to 50 characters.
     pub name: Arc<str>,
-    /// When it was made.
+    /// Wall time of creation.
     pub created: WallTime,
-    /// When it last logged in.
+    /// Wall time of the last login.
     pub last_login: WallTime,
-    /// The bound e-mail address; an account with one is registered and needs a token.
+    /// The bound email address. An account with one is registered and requires a token.
     pub email: Option<Arc<str>>,
-    /// When it was bound.
+    /// Wall time at which the email address was bound.
     pub email_bound: Option<WallTime>,
 }
 
 impl Player {
-    /// Its bytes as a record.
+    /// Encodes the account as a record value.
     pub fn encode(&self) -> Vec<u8> {
         codec::encode(PLAYER_FORMAT, self)
     }
 
-    /// The account in these bytes, whoever wrote them.
+    /// Decodes an account from untrusted bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         codec::decode_record(PLAYER_FORMAT, bytes)
     }
 
-    /// Whether a token is needed to act as this player.
+    /// Returns whether a token is required to act as this player.
     pub fn is_registered(&self) -> bool {
         self.email.is_some()
     }
@@ -325,12 +325,12 @@ pub(crate) fn number(number: u64) -> Value {
     number.to_be_bytes()[..].into()
 }
 
-/// Bytes that hold no number count as 0: nothing but a number is ever stored under such a key.
+/// Decodes a stored number. Malformed bytes decode as 0; only numbers are ever stored under such keys.
 pub(crate) fn read_number(value: &[u8]) -> u64 {
     value.try_into().map_or(0, u64::from_be_bytes)
 }
 
-/// Records in memory, for as long as it lasts.
+/// In-memory, non-persistent records.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemoryRecords(BTreeMap<Vec<u8>, Value>);
 

@@ -1,22 +1,21 @@
-//! Battle reports (contract 6): every battle has one, from its pairing until it is deleted for its age.
+//! Battle reports (contract 6). Every battle has one, from pairing until it is deleted because of its age.
 //!
-//! The report is opened by the entry that makes the room and closed by the entry that records the end,
-//! which also counts for the players' statistics: so each of these happens once, whichever node dies
-//! meanwhile. What the battle's observer would have seen is not known here. Set-up and inputs stay
-//! among the records (*pending*) until some node has played the battle once more and stored what it
-//! saw ([`StoreReport`](crate::StoreReport)); the first answer counts. Where too much waits already, a report stays without
-//! messages, and everybody is told.
+//! The entry that creates the room opens the report. The entry that records the end closes it and updates the players'
+//! statistics. Each step therefore happens exactly once, whichever node fails. The state machine does not know the
+//! messages that an observer of the battle would have received. The set-up and inputs stay in the records (*pending*)
+//! until a node replays the battle and stores the messages ([`StoreReport`](crate::StoreReport)); the first result
+//! wins. If the backlog is full, the report gets no messages, and all nodes are notified.
 //!
-//! Reports are numbered densely in the order of the log, of all players and of each, and only the
-//! oldest are ever deleted. So any page of any list is a handful of reads by key. Numbers that are asked
-//! for are counted along. A player's statistics stay when his reports go.
+//! Reports are numbered consecutively in Raft log order, both globally and per player, and only the oldest are ever
+//! deleted. Any page of any list therefore takes a few reads by key. Aggregates are maintained as counters. A player's
+//! statistics remain when their reports are deleted.
 //!
-//! Reports live in the records alone; the machine itself only remembers whether they are wanted.
+//! Reports exist only in the records; the [`Machine`](crate::Machine) stores only whether they are enabled.
 //!
-//! Where a database keeps the players it keeps their reports and statistics, too. Then a report is here
-//! only from its opening until some node has written it there ([`Rendered::Elsewhere`](crate::Rendered::Elsewhere)): it is in no list,
-//! counts for nothing, and its key is a number that is never asked for. Whatever its battle came to, it
-//! waits among the pending ones, with nothing to render where there is nothing.
+//! If an external database stores the players, it also stores their reports and statistics. A report then exists here
+//! only from its opening until a node has written it to the database
+//! ([`Rendered::Elsewhere`](crate::Rendered::Elsewhere)). It appears in no list or statistic, and its number is only an
+//! internal key. It becomes pending however the battle ended, even if there is nothing to render.
 
 mod rows;
 mod store;

@@ -1,11 +1,11 @@
-//! The whole state as bytes and back, and its digest.
+//! Snapshots of the whole replicated state, and its digest.
 //!
-//! **Formats.** A snapshot starts with its version. [`Snapshot`] has one variant for each; a variant
-//! and every type in it never change once released (`testdata/` holds bytes of each and must decode
-//! for ever). A type that has to change is copied into its old version first, and `restore` leads
-//! from old to new. Indexes are not stored: `restore` derives them.
+//! **Formats.** A snapshot starts with its version, and [`Snapshot`] has one variant per version. A variant and all
+//! types in it never change once released (`testdata/` holds a sample of each, which must remain decodable). To change
+//! a type, first copy it into the old version, then convert from old to new in `restore`. Indexes are not stored;
+//! `restore` rebuilds them.
 //!
-//! A snapshot of a behaviour level that this build doesn't know is refused: see `levels.rs`.
+//! A snapshot with a feature level that this build does not support is rejected; see `levels.rs`.
 
 use std::collections::BTreeMap;
 
@@ -32,17 +32,17 @@ const VERSION_2: u8 = 2;
 const VERSION_3: u8 = 3;
 const VERSION_4: u8 = 4;
 
-/// Everything that is replicated, at one position of the log; records where it says so.
+/// The replicated state at one Raft log position, with or without the records.
 #[derive(Clone, Debug)]
 pub enum Snapshot {
     /// The first version.
     V1(SnapshotV1),
-    /// The one that has sessions with several sockets. Written only where there are any, and there are none
-    /// before the behaviour level that all its readers know.
+    /// Adds sessions with several sockets. Written only if there are any, which requires a feature level at which all
+    /// nodes can read this version.
     V2(SnapshotV2),
-    /// The one that has lines, what battles count for, and parties. Written where there is any of it, in the same way.
+    /// Adds per-rule-set queues, battle terms and private rooms. Likewise written only if there are any.
     V3(SnapshotV3),
-    /// The one that says which tickets are held. Written where a ticket has such data, in the same way.
+    /// Adds held tickets and rule set choices. Likewise written only if there are any.
     V4(SnapshotV4),
 }
 
@@ -75,7 +75,7 @@ pub struct SnapshotV4 {
     checks: Checks,
 }
 
-/// What came with behaviour level 5.
+/// The state added by feature level 5.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 struct Company {
     lines: Lines,
@@ -101,13 +101,13 @@ impl Company {
 }
 
 impl Snapshot {
-    /// The state as it is. Cheap to take where it is large (see [`Machine`]), records aside.
+    /// Takes a snapshot of the current state. Cheap except for the records (see [`Machine`]).
     pub fn take(machine: &Machine, records: &dyn Records) -> Self {
         let records = records.all().map(|(key, value)| (key, value.to_vec())).collect();
         Self::with(machine, records)
     }
 
-    /// The machine alone, where somebody else keeps the records of this position.
+    /// Takes a snapshot without the records, for callers that store the records of this position separately.
     pub fn without_records(machine: &Machine) -> Self {
         Self::with(machine, Vec::new())
     }
@@ -128,7 +128,7 @@ impl Snapshot {
         }
     }
 
-    /// Its bytes, version first.
+    /// Encodes the snapshot, starting with its version.
     pub fn encode(&self) -> Vec<u8> {
         match self {
             Self::V1(snapshot) => codec::encode(VERSION_1, snapshot),
@@ -138,7 +138,7 @@ impl Snapshot {
         }
     }
 
-    /// The snapshot in these bytes, whoever wrote them.
+    /// Decodes a snapshot from untrusted bytes.
     pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
         let snapshot = match bytes.first() {
             Some(&VERSION_2) => Self::V2(codec::decode_snapshot(VERSION_2, bytes)?),
@@ -162,7 +162,7 @@ impl Snapshot {
         }
     }
 
-    /// The machine, ready to apply what comes next, and the records that came with it.
+    /// Returns the state machine, ready to apply the next entry, and the snapshot's records.
     pub fn restore(self) -> (Machine, Vec<KeyValue>) {
         let mut checks = Checks::default();
         let (first, older_sockets, company) = match self {
@@ -199,11 +199,11 @@ impl Snapshot {
 }
 
 impl Machine {
-    /// Over everything that is replicated, records included. Equal logs give equal digests.
+    /// Returns a digest of all replicated state, including the records. Equal Raft logs give equal digests.
     pub fn digest(&self, records: &dyn Records) -> Digest {
         let mut hasher = Hasher(Sha256::new());
         codec::write(self, &mut hasher);
-        // Builds that know of none must come to the same.
+        // Skip empty parts, so that builds without them compute the same digest.
         if !self.sessions.older.is_empty() {
             codec::write(&self.sessions.older, &mut hasher);
         }

@@ -1,12 +1,12 @@
-//! What is replicated, records aside: the [`Machine`] and its parts.
+//! The replicated state other than the records: the [`Machine`] and its parts.
 //!
-//! Each part has a file, with what happens to it whoever asks for that, or by itself: a session that goes
-//! takes its ticket along and loses its seat, a grace ends, two tickets become a room. What single commands do
-//! stands with them, in [`crate::commands`].
+//! Each part has its own file, with the transitions that several commands share or that happen automatically. For
+//! example, closing a session removes its ticket and marks its seat as lost, a grace period expires, or two tickets
+//! become a room. The logic of individual commands is in [`crate::commands`].
 //!
-//! Nothing here can fail: a refusal is an answer, and bad values are refused or clamped. The parts
-//! look each other's things up instead of relying on them, so even a snapshot that contradicts
-//! itself can't make apply panic.
+//! Nothing here can fail: a rejection is a reply, and invalid values are rejected or clamped. The parts look up
+//! references to each other instead of assuming that they are valid, so even an inconsistent snapshot cannot make apply
+//! panic.
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -49,14 +49,13 @@ use rooms::Rooms;
 use sessions::Sessions;
 use tokens::Tokens;
 
-/// Everything the cluster agrees on, records aside. Cloning is cheap where it is large: rooms are
-/// shared until one side changes them. To store one, use [`Snapshot`](crate::Snapshot): what is
-/// serialized lacks the indexes.
+/// All state that the cluster agrees on, except for the records. Cloning is cheap because rooms, the bulk of the state,
+/// are copy-on-write. Use [`Snapshot`](crate::Snapshot) to persist it, because the serialized form lacks the indexes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
-    /// The newest log time seen.
+    /// The latest log time seen.
     pub(crate) now: LogTime,
-    /// Behaviour level: see `levels.rs`.
+    /// The active feature level; see `levels.rs`.
     pub(crate) level: u32,
     pub(crate) nodes: Nodes,
     pub(crate) windows: Windows,
@@ -66,29 +65,29 @@ pub struct Machine {
     pub(crate) rooms: Rooms,
     pub(crate) tokens: Tokens,
     pub(crate) codes: Codes,
-    /// Where accounts are kept, once that is decided: see `state/accounts.rs`.
+    /// Storage location of accounts, once decided; see `state/accounts.rs`.
     pub(crate) records_home: Option<RecordsHome>,
     pub(crate) reports: Reports,
-    /// Last opponents, and parties: both from level 5 on, and stored beside the machine.
+    /// Last opponents and private rooms. Both exist from feature level 5 on and are serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) met: Met,
     #[serde(skip)]
     pub(crate) parties: Parties,
-    /// What happens by itself and when; derived from the rest.
+    /// Scheduled actions and their deadlines, derived from the rest of the state.
     #[serde(skip)]
     pub(crate) due: DueSet,
 }
 
-/// Where in the log a proposal stands. No two have the same.
+/// Unique position of a proposal in the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Position {
     /// Index of the entry.
     pub index: u64,
-    /// Place of the proposal in the entry, from 0.
+    /// Zero-based offset of the proposal in the entry.
     pub offset: u32,
 }
 
-/// What a proposal may use beside the machine, and where it puts its effects.
+/// Context for applying one proposal: the records, the proposal's metadata, and the effects emitted so far.
 pub(crate) struct Turn<'a> {
     pub(crate) records: &'a mut dyn Records,
     pub(crate) request: RequestId,
@@ -97,7 +96,7 @@ pub(crate) struct Turn<'a> {
     pub(crate) wall: WallTime,
     pub(crate) seed: [u8; 16],
     pub(crate) position: Position,
-    /// Rooms opened by this proposal so far: tells their ids apart.
+    /// Number of rooms opened by this proposal so far, which makes their ids distinct.
     pub(crate) pairs: u32,
     pub(crate) effects: Vec<Effect>,
 }
@@ -107,7 +106,7 @@ impl Turn<'_> {
         self.effects.push(effect);
     }
 
-    /// Random-looking bytes that nothing else gets: the tag tells the uses of one proposal apart.
+    /// Derives unique pseudo-random bytes. The tag distinguishes uses within one proposal.
     pub(crate) fn draw(&self, tag: &[u8]) -> [u8; 32] {
         Sha256::new()
             .chain_update(tag)
@@ -121,7 +120,7 @@ impl Turn<'_> {
 }
 
 impl Machine {
-    /// An empty cluster at log time 0.
+    /// Creates an empty state machine at log time 0.
     pub fn new() -> Self {
         Self {
             now: LogTime::default(),
@@ -142,13 +141,13 @@ impl Machine {
         }
     }
 
-    /// When something will be due: the leader proposes a [`Tick`](crate::Tick) then.
+    /// Returns the time of the next scheduled action, at which the leader proposes a [`Tick`](crate::Tick).
     pub fn next_deadline(&self) -> Option<LogTime> {
         let look = self.queue.lines.next_look(self.now);
         self.due.first().into_iter().chain(look).min()
     }
 
-    /// The newest log time seen; a new leader's log time continues from here.
+    /// Returns the latest log time seen. A new leader's log time continues from it.
     pub fn last_at(&self) -> LogTime {
         self.now
     }

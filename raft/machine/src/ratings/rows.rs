@@ -1,4 +1,4 @@
-//! Ratings as records, and how a battle changes them.
+//! Stored ratings and rating history, and their updates after a battle.
 
 use serde::{Deserialize, Serialize};
 
@@ -11,49 +11,49 @@ use crate::limits::RATED_GAMES_KEPT;
 use crate::lines::RatingSystem;
 use crate::records::{KeyValue, Kind, Order, Records};
 
-/// Names the format of a stored rating and of a stored game.
+/// Format version of a stored rating and of a stored game.
 pub(super) const ROW_FORMAT: u8 = 1;
 
-/// A player's rating by one rule set.
+/// A player's rating in one rule set.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rating {
-    /// As people see it.
+    /// The displayed rating.
     pub value: u32,
-    /// The best there was.
+    /// The highest rating reached.
     pub highest: u32,
     /// Battles won.
     pub wins: u32,
     /// Battles lost.
     pub losses: u32,
-    /// Neither.
+    /// Battles drawn.
     pub draws: u32,
-    /// When it was made, for display.
+    /// Wall time of creation, for display.
     pub created: WallTime,
-    /// When it changed last.
+    /// Wall time of the last update.
     pub updated: WallTime,
-    /// What Glicko-2 knows beyond the number.
+    /// Additional Glicko-2 state.
     pub spread: Option<Spread>,
 }
 
-/// How sure a rating is.
+/// Glicko-2 state of a rating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Spread {
-    /// The rating itself, in thousandths.
+    /// The unrounded rating, in thousandths.
     pub exact: u32,
-    /// How far off it may be, in thousandths.
+    /// The rating deviation, in thousandths.
     pub deviation: u32,
-    /// How unsteady it is, in millionths.
+    /// The volatility, in millionths.
     pub volatility: u32,
 }
 
-/// What a battle was to one player.
+/// Result of a battle for one player.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Score {
-    /// He won.
+    /// The player won.
     Won,
-    /// He lost.
+    /// The player lost.
     Lost,
-    /// Neither.
+    /// The battle was a draw.
     Drew,
 }
 
@@ -78,22 +78,22 @@ impl Score {
 /// A battle that changed a rating.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RatedGame {
-    /// Where it was fought.
+    /// The room that held the battle.
     pub room: RoomId,
-    /// Against whom.
+    /// The opponent.
     pub opponent: PlayerId,
-    /// How it ended.
+    /// The player's result.
     pub score: Score,
-    /// The rating before it.
+    /// The rating before the battle.
     pub before: u32,
-    /// The rating after it.
+    /// The rating after the battle.
     pub after: u32,
-    /// When it ended.
+    /// Wall time at which the battle ended.
     pub at: WallTime,
 }
 
 impl Rating {
-    /// Of somebody who has not played yet.
+    /// Creates the rating of a player who has not played yet.
     pub fn new(at: WallTime) -> Self {
         Self {
             value: reckon::RATING_START,
@@ -107,12 +107,12 @@ impl Rating {
         }
     }
 
-    /// All battles.
+    /// Returns the total number of battles.
     pub fn games(&self) -> u32 {
         self.wins.saturating_add(self.losses).saturating_add(self.draws)
     }
 
-    /// As it may stand here, whoever has written it.
+    /// Clamps a rating from any source to the valid range.
     fn bounded(&self) -> Self {
         let value = self.value.clamp(reckon::RATING_MIN, reckon::RATING_MAX);
         let highest = self.highest.clamp(value, reckon::RATING_MAX);
@@ -139,7 +139,7 @@ impl Rating {
     }
 }
 
-/// A rating as it is stored: its key has only a hash of the rule set's id.
+/// A stored rating. It includes the rule set id because the key holds only its hash.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Row {
     pub(super) rule_set: RuleSetId,
@@ -166,7 +166,7 @@ pub(crate) struct Ended<'a> {
     pub(crate) players: [PlayerId; 2],
     pub(crate) outcome: Outcome,
     pub(crate) at: WallTime,
-    /// Whether a database wants to hear of it.
+    /// Whether the new ratings must be written to an external database.
     pub(crate) is_kept_outside: bool,
 }
 
@@ -174,7 +174,7 @@ pub(crate) struct Ended<'a> {
 pub(crate) struct Writer<'a>(pub(crate) &'a mut dyn Records);
 
 impl Writer<'_> {
-    /// Counts a battle, for both players.
+    /// Updates the rating and history of both players.
     pub(crate) fn rate(&mut self, ended: &Ended<'_>) {
         let set = board::set_key(ended.rule_set);
         let known = ended.players.map(|player| self.get(player, set));
@@ -204,15 +204,15 @@ impl Writer<'_> {
         }
     }
 
-    /// Takes over what a database knows of somebody who has no rating here.
+    /// Imports a rating from the external database, unless the player already has one here.
     pub(crate) fn adopt(&mut self, player: PlayerId, rule_set: &RuleSetId, rating: &Rating) {
         if self.get(player, board::set_key(rule_set)).is_none() {
             self.put(player, rule_set, None, &rating.bounded());
         }
     }
 
-    /// The same for somebody who has played here meanwhile, since the database could not be asked: what his battles have
-    /// changed is laid upon what it knows. Once only: from then on his rating is as old as that.
+    /// Imports a rating for a player who played here while the database was unreachable: the changes from those battles
+    /// are applied on top of it. Idempotent, because the merged rating takes the earlier creation time.
     pub(crate) fn found(&mut self, player: PlayerId, rule_set: &RuleSetId, earlier: &Rating) {
         let set = board::set_key(rule_set);
         let Some(ours) = self.get(player, set).filter(|ours| earlier.created < ours.created) else {
@@ -238,7 +238,7 @@ impl Writer<'_> {
         self.put(player, rule_set, Some(&ours), &after);
     }
 
-    /// The kept games of a rating come behind so many earlier ones.
+    /// Shifts a rating's stored history so that it follows `earlier` imported games.
     fn renumber_games(
         &mut self,
         player: PlayerId,
@@ -263,7 +263,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Removes all ratings of a player with their games, and his id from those of his opponents.
+    /// Removes all of a player's ratings and history, and erases their id from their opponents' history.
     pub(crate) fn forget_player(&mut self, player: PlayerId) {
         let of = player.as_str().as_bytes();
         for (key, value) in self.all(Kind::RATING.span(&[of])) {
@@ -279,7 +279,7 @@ impl Writer<'_> {
         }
     }
 
-    /// The other player's game of the same battle, if it is kept, names nobody any more.
+    /// Erases the player's id from the opponent's entry for the same battle, if it is still stored.
     fn forget_opponent(&mut self, player: PlayerId, set: [u8; 8], game: &RatedGame) {
         let span = Kind::RATED_GAME.span(&[game.opponent.as_str().as_bytes(), &set]);
         let found = self.0.range(&span.0, &span.1, Order::Down).find_map(|(key, value)| {
@@ -296,7 +296,7 @@ impl Writer<'_> {
         self.0.range(&from, &to, Order::Up).collect()
     }
 
-    /// The database knows the rating of so many games.
+    /// Marks a rating as written to the database, unless it has changed since it had `games` games.
     pub(crate) fn kept(&mut self, player: PlayerId, rule_set: &RuleSetId, games: u32) {
         let set = board::set_key(rule_set);
         if self.get(player, set).is_none_or(|rating| rating.games() == games) {

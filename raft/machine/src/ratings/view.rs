@@ -1,26 +1,26 @@
-//! Looking at ratings: everything here reads some records by their keys, however many there are.
+//! Rating queries. Each one reads a few records by key, however many ratings are stored.
 
 use super::board;
 use super::rows::{self, RatedGame, Rating, Row, rating_key, unkept_key};
 use crate::ids::{PlayerId, RuleSetId};
 use crate::records::{Kind, Order, PLAYER_KEY, Records};
 
-/// The ratings among the records.
+/// Read-only view of the ratings in the records.
 #[derive(Clone, Copy)]
 pub struct RatingsView<'a>(&'a dyn Records);
 
 impl<'a> RatingsView<'a> {
-    /// Of these records.
+    /// Creates a view of these records.
     pub fn of(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
-    /// A player's rating by a rule set.
+    /// Returns a player's rating in a rule set.
     pub fn rating(self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
         self.row(player, board::set_key(rule_set)).map(|row| row.rating)
     }
 
-    /// All ratings of a player, the best first.
+    /// Returns all of a player's ratings, highest first.
     pub fn of_player(self, player: PlayerId) -> Vec<(RuleSetId, Rating)> {
         let (from, to) = Kind::RATING.span(&[player.as_str().as_bytes()]);
         let rows = self.0.range(&from, &to, Order::Up).map(|(_, value)| rows::read(self.0, &value));
@@ -29,24 +29,24 @@ impl<'a> RatingsView<'a> {
         found
     }
 
-    /// The place of whoever has this rating: 1, and one more for each player with a higher one.
+    /// Returns the rank of this rating: 1 plus the number of players with a higher one.
     pub fn rank(self, rule_set: &RuleSetId, rating: u32) -> u64 {
         1 + board::above(self.0, board::set_key(rule_set), rating)
     }
 
-    /// How many players have a rating by this rule set.
+    /// Returns the number of players rated in this rule set.
     pub fn count(self, rule_set: &RuleSetId) -> u64 {
         board::total(self.0, board::set_key(rule_set))
     }
 
-    /// Some places of the leaderboard: rating, then games played, both falling.
+    /// Returns a page of the leaderboard, ordered by rating, then by games played, both descending.
     pub fn board(self, rule_set: &RuleSetId, offset: u64, limit: usize) -> Vec<(PlayerId, Rating)> {
         let set = board::set_key(rule_set);
         let players = board::players(self.0, set, offset).take(limit);
         players.filter_map(|player| Some((player, self.row(player, set)?.rating))).collect()
     }
 
-    /// The last battles that changed a player's rating, the newest first.
+    /// Returns the latest battles that changed a player's rating, newest first.
     pub fn games(self, player: PlayerId, rule_set: &RuleSetId, limit: usize) -> Vec<RatedGame> {
         let set = board::set_key(rule_set);
         let (from, to) = Kind::RATED_GAME.span(&[player.as_str().as_bytes(), &set]);
@@ -54,7 +54,7 @@ impl<'a> RatingsView<'a> {
         games.map(|(_, value)| rows::read_game(self.0, &value)).collect()
     }
 
-    /// Ratings of which the database does not know yet.
+    /// Returns ratings that have not been written to the external database yet.
     pub fn unkept(self, limit: usize) -> Vec<(PlayerId, RuleSetId, Rating)> {
         let (from, to) = Kind::UNKEPT_RATING.span(&[]);
         let keys = self.0.range(&from, &to, Order::Up).take(limit);

@@ -1,6 +1,6 @@
-//! What is stored of a battle: its report, what its players' reports are, and what waits to be rendered.
+//! Stored report types: a battle's report, each player's report index, and pending reports.
 //!
-//! Each stored value starts with its format. Fields and variants never change once released.
+//! Each stored value starts with its format version. Fields and variants never change once released.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,24 +12,24 @@ use crate::clock::{LogTime, WallTime};
 use crate::ids::{NodeId, PlayerId, RoomId, RuleSetId, Seat};
 use crate::input::{Digest, Outcome};
 
-/// Names the format of all values of this file.
+/// Format version of all values in this file.
 pub(super) const ROW_FORMAT: u8 = 1;
 
-/// Separates our names from everybody else's names of the same form.
+/// UUID namespace for report ids.
 const NAMESPACE: [u8; 16] = *b"serverv2-reports";
 
-/// A report's public id: a UUID of version 5, made of its room's id. So whoever stores a room's report
-/// again, in whichever store, finds the first one.
+/// A report's public id: a version 5 UUID derived from the room id. Storing a room's report again therefore finds the
+/// existing one, in any store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ReportId(pub [u8; 16]);
 
 impl ReportId {
-    /// The id of this room's report.
+    /// Returns the id of this room's report.
     pub fn of(room: RoomId) -> Self {
         Self(uuid_v5(&NAMESPACE, room.as_str().as_bytes()))
     }
 
-    /// The id in this text, if it is a UUID in its usual form.
+    /// Parses a UUID in its usual hyphenated form.
     pub fn parse(text: &str) -> Option<Self> {
         let mut id = [0; 16];
         let groups: Vec<&str> = text.split('-').collect();
@@ -66,89 +66,89 @@ fn uuid_v5(namespace: &[u8; 16], name: &[u8]) -> [u8; 16] {
     id
 }
 
-/// What players are called who were forgotten.
+/// Display name of erased players.
 pub const ERASED_NAME: &str = "已注销玩家";
 
-/// The report of one battle, its messages aside.
+/// The report of one battle, without its messages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportRow {
-    /// Where it was fought.
+    /// The room that held the battle.
     pub room: RoomId,
-    /// A, then B.
+    /// Seat A, then seat B.
     pub players: [PlayerId; 2],
-    /// Their names when they were paired.
+    /// The players' names at the time of pairing.
     pub names: [Arc<str>; 2],
-    /// When the room was made, for display.
+    /// Wall time at which the room was created, for display.
     pub started: WallTime,
-    /// The same in log time: ages are measured in it.
+    /// Log time at which the room was created, used to measure age.
     pub opened: LogTime,
-    /// The how manieth report of A and of B it is.
+    /// The report's per-player sequence numbers, for A and for B.
     pub(crate) numbers: [u64; 2],
     /// `None` while the battle runs.
     pub end: Option<ReportEnd>,
-    /// What there is of its messages.
+    /// Status of the report's messages.
     pub messages: ReportMessages,
 }
 
 impl ReportRow {
-    /// Its public id.
+    /// Returns the report's public id.
     pub fn id(&self) -> ReportId {
         ReportId::of(self.room)
     }
 
-    /// What its end is, if its battle has ended at this moment.
+    /// Builds the report's end for a battle that ends at this time.
     pub(crate) fn end_at(&self, now: LogTime, wall: WallTime, result: ReportResult) -> ReportEnd {
         let seconds = (now.ms_since(self.opened).saturating_add(500) / 1_000).max(1);
-        // What the existing database has room for.
+        // The existing database column is a signed 32-bit integer.
         let seconds = u32::try_from(seconds).unwrap_or(u32::MAX).min(i32::MAX as u32);
         ReportEnd { at: wall.max(self.started), seconds, result }
     }
 }
 
-/// Facts about an ended battle for which [`ReportRow`] has no field. Stored from behaviour level 7 on, unless empty.
+/// Details of an ended battle for which [`ReportRow`] has no field. Stored from feature level 7 on, unless empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportDetails {
-    /// The rule set of a scripted battle: its rules need it to replay the battle.
+    /// The rule set of a scripted battle, which its rules need for a replay.
     pub rule_set: Option<RuleSetId>,
-    /// Whether the loser disconnected and did not return. The outcome calls that a surrender.
+    /// Whether the loser disconnected and did not return. The outcome records this as a surrender.
     pub disconnected: bool,
     /// The end reason that the rules gave.
     pub reason: Option<Arc<str>>,
 }
 
-/// How a reported battle ended.
+/// The end of a reported battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportEnd {
-    /// For display; not before the start, whatever the clocks say.
+    /// Wall time of the end, for display. Never before the start, even with clock skew.
     pub at: WallTime,
-    /// Rounded, at least 1 (contract 6.1).
+    /// Duration, rounded and at least 1 (contract 6.1).
     pub seconds: u32,
-    /// Who won, if it was played to its end.
+    /// The battle's result.
     pub result: ReportResult,
 }
 
-/// What a battle came to.
+/// Result of a reported battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReportResult {
-    /// It was played to its end.
+    /// The battle was completed.
     Played(Outcome),
-    /// It was aborted.
+    /// The battle was aborted.
     Abandoned {
-        /// Since it had become too old; otherwise nobody could go on with it.
+        /// Whether it exceeded the maximum age. Otherwise it could not be continued.
         timeout: bool,
     },
 }
 
-/// What there is of a battle's messages.
+/// Status of a report's messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ReportMessages {
-    /// None: it runs, or was abandoned.
+    /// No messages: the battle is running or was aborted.
     None,
-    /// It waits to be played once more for an observer.
+    /// The battle is waiting to be replayed to render its messages.
     Pending,
-    /// All, in so many bytes.
+    /// The messages are stored, with this size in bytes.
     Stored(u32),
-    /// There will never be any.
+    /// The messages are permanently missing.
     Missing(WhyMissing),
 }
 
@@ -163,16 +163,16 @@ impl fmt::Display for ReportMessages {
     }
 }
 
-/// Why a report has no messages.
+/// Reason for which a report has no messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum WhyMissing {
-    /// Too many reports waited already when the battle ended.
+    /// The backlog of pending reports was full when the battle ended.
     TooManyPending,
-    /// The battle, or what was made of it, is too large.
+    /// The battle or its rendered messages are too large.
     TooLarge,
-    /// Playing it once more failed, or gave other messages than the first time.
+    /// The replay failed or produced different messages from the original battle.
     ReplayFailed,
-    /// One of the players was forgotten.
+    /// One of the players was erased.
     PlayerErased,
 }
 
@@ -187,21 +187,21 @@ impl fmt::Display for WhyMissing {
     }
 }
 
-/// What a player's battles came to (contract 6.2, `player_stats`). Outlives the reports.
+/// A player's battle statistics (contract 6.2, `player_stats`). They outlive the reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PlayerStats {
-    /// Won.
+    /// Battles won.
     pub wins: u64,
-    /// Lost.
+    /// Battles lost.
     pub losses: u64,
-    /// Neither.
+    /// Battles drawn.
     pub draws: u64,
-    /// When the last one ended.
+    /// Wall time at which the last battle ended.
     pub updated: WallTime,
 }
 
 impl PlayerStats {
-    /// All battles that were played to their end.
+    /// Returns the number of completed battles.
     pub fn battles(&self) -> u64 {
         self.wins.saturating_add(self.losses).saturating_add(self.draws)
     }
@@ -217,35 +217,35 @@ impl PlayerStats {
     }
 }
 
-/// What is known of one player's reports. They are numbered densely from 0; the oldest go first.
+/// Index of one player's reports. They are numbered consecutively from 0 and deleted oldest first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OfPlayer {
-    /// Number of the oldest one kept.
+    /// Number of the oldest stored report.
     pub(super) first: u64,
-    /// Number of the next one.
+    /// Number of the next report.
     pub(super) next: u64,
-    /// Ended ones that are kept, as A and as B.
+    /// Number of stored reports of ended battles, in seat A and in seat B.
     pub(super) ended: [u64; 2],
-    /// `None` before the first battle was played to its end.
+    /// `None` until the player has completed a battle.
     pub(crate) stats: Option<PlayerStats>,
 }
 
-/// An ended battle that waits to be played once more. Set-up and inputs are kept beside it.
+/// An ended battle that is waiting to be replayed. Its set-up and inputs are stored separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingReport {
-    /// Its room.
+    /// The battle's room.
     pub room: RoomId,
-    /// The node that had played it anyway: it renders first.
+    /// The battle's coordinator. It has already run the battle, so it is the first to render it.
     pub home: NodeId,
-    /// Since when it waits.
+    /// Log time at which the report became pending.
     pub since: LogTime,
-    /// Of all events; what is rendered must have it.
+    /// Digest of all events. The replay must produce the same one.
     pub digest: Digest,
     pub(super) bytes: u32,
 }
 
 impl PendingReport {
-    /// One of which nothing is stored yet.
+    /// Creates a pending report with no set-up or inputs stored yet.
     pub fn new(room: RoomId, home: NodeId, since: LogTime, digest: Digest) -> Self {
         Self { room, home, since, digest, bytes: 0 }
     }

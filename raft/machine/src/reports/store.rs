@@ -1,5 +1,5 @@
-//! Where reports stand among the records, and how they are written and deleted. What is counted
-//! changes here, together with what it counts.
+//! Key layout of reports in the records, and their creation and deletion. Counters are updated together with the data
+//! they count.
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,12 +18,12 @@ use crate::limits::{
 };
 use crate::records::{Counter, Kind, Records, counter_key, number, read_number};
 
-/// Names the format of what reports are rendered from.
+/// Format version of a pending report's set-up and inputs.
 pub(super) const PENDING_FORMAT: u8 = 1;
 
 const MS_PER_DAY: u64 = 86_400_000;
 
-/// The day of a moment, counted from 1970-01-01.
+/// Returns the number of days since 1970-01-01.
 pub(super) fn day_of(time: WallTime) -> u32 {
     u32::try_from(time.0 / MS_PER_DAY).unwrap_or(u32::MAX)
 }
@@ -49,19 +49,19 @@ fn id_key(id: ReportId) -> Vec<u8> {
     Kind::REPORT_ID.key(&[&id.0])
 }
 
-/// Its players who were not forgotten, with their own numbers of it.
+/// Returns the report's players who have not been erased, with their per-player sequence numbers.
 fn known(row: &ReportRow) -> impl Iterator<Item = (PlayerId, u64)> + use<> {
     row.players.into_iter().zip(row.numbers).filter(|(player, _)| !player.is_erased())
 }
 
-/// What became of the oldest report.
+/// Result of trying to delete the oldest report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Oldest {
     Deleted,
     Kept,
 }
 
-/// Reports among records.
+/// Extension trait for reading reports from the records.
 pub(crate) trait Store {
     fn counter(&self, counter: Counter) -> u64;
     fn decoded<T: DeserializeOwned>(&self, value: &[u8]) -> T;
@@ -70,7 +70,7 @@ pub(crate) trait Store {
     fn fault(&self, report: u64) -> Option<String>;
     fn details(&self, report: u64) -> ReportDetails;
     fn of_player(&self, player: PlayerId) -> OfPlayer;
-    /// A blob that was stored with so many bytes.
+    /// Reads a blob of the given size.
     fn pieces(&self, kind: Kind, report: u64, bytes: u32) -> Vec<u8>;
 }
 
@@ -121,7 +121,7 @@ impl Writer<'_> {
         self.0
     }
 
-    /// Adds the newest report; the caller knows that its room has none.
+    /// Appends a report. The caller must have checked that its room has none.
     pub(crate) fn insert(&mut self, mut row: ReportRow) {
         let report = self.records().counter(Counter::NextReport);
         for (player, own) in row.players.into_iter().zip(&mut row.numbers) {
@@ -141,14 +141,15 @@ impl Writer<'_> {
         self.encode(key(Kind::REPORT, report), row);
     }
 
-    /// A report has got its end: counts what is counted of ended ones.
+    /// Stores a report whose battle has ended and updates the counters.
     pub(crate) fn close(&mut self, report: u64, row: &ReportRow) {
         self.0.set(key(Kind::OPEN_REPORT, report), None);
         self.put(report, row);
         self.count_ended(row, 1);
     }
 
-    /// Adds a report that is to be written elsewhere. No list has it: the oldest that is kept is the next one.
+    /// Adds a report that is to be written to the external database. It appears in no list, because the first report
+    /// number is advanced past it.
     pub(crate) fn insert_for_elsewhere(&mut self, row: &ReportRow) {
         let report = self.records().counter(Counter::NextReport);
         self.0.set(id_key(row.id()), Some(number(report)));
@@ -160,7 +161,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Says why the battle of a report could not go on. It stands beside the row, whose format is fixed.
+    /// Stores the error message of a failed battle. It has its own record because the row's format is fixed.
     pub(crate) fn put_fault(&mut self, report: u64, why: &str) {
         if !why.is_empty() {
             self.0.set(key(Kind::REPORT_FAULT, report), Some(why.as_bytes().into()));
@@ -173,7 +174,7 @@ impl Writer<'_> {
         }
     }
 
-    /// The rules' end reason is free text, which may name a player.
+    /// Replaces the end reason given by the rules, which is free text and may name a player.
     fn forget_reason(&mut self, report: u64) {
         let mut details = self.records().details(report);
         if let Some(reason) = &mut details.reason {
@@ -193,7 +194,7 @@ impl Writer<'_> {
         }
     }
 
-    /// A report that is to be written elsewhere has got its end: it waits for that, if it doesn't already.
+    /// Closes a report that is to be written to the external database, and makes it pending if it is not already.
     pub(crate) fn close_for_elsewhere(
         &mut self,
         report: u64,
@@ -210,7 +211,7 @@ impl Writer<'_> {
         }
     }
 
-    /// Nothing of a report is needed any more that was written elsewhere.
+    /// Removes a report that has been written to the external database.
     pub(crate) fn forget(&mut self, report: u64, row: &ReportRow) {
         self.remove_pending(report);
         self.0.set(id_key(row.id()), None);
@@ -218,7 +219,7 @@ impl Writer<'_> {
         self.remove_row(report, row);
     }
 
-    /// Deletes the oldest report if this allows it; one whose battle runs stays.
+    /// Deletes the oldest report if its battle has ended and the predicate allows it.
     pub(crate) fn delete_oldest(&mut self, may_go: impl FnOnce(&ReportRow) -> bool) -> Oldest {
         let report = self.records().counter(Counter::FirstReport);
         let Some(row) = self.records().report(report) else { return Oldest::Kept };
@@ -247,8 +248,8 @@ impl Writer<'_> {
         }
     }
 
-    /// Tells the oldest of a player's reports of somebody without a name, and removes what was said in them; says how many.
-    /// With the last one go his statistics.
+    /// Anonymises a player in up to `at_most` of their oldest reports and removes those reports' messages. Returns the
+    /// number of reports processed. The player's statistics are removed after the last one.
     pub(crate) fn forget_player(&mut self, player: PlayerId, at_most: u32) -> u32 {
         let mut reports = 0;
         while reports < at_most {
@@ -263,7 +264,7 @@ impl Writer<'_> {
                 report.and_then(|report| Some((report, self.records().report(report)?)))
             {
                 self.forget_in(report, row, player);
-                // What was counted of him has changed.
+                // Reload the index, because the player's counters have changed.
                 of = self.records().of_player(player);
             }
             of.first += 1;
@@ -295,7 +296,7 @@ impl Writer<'_> {
         self.put(report, &row);
     }
 
-    /// Keeps what a report is rendered from, or says why it can not.
+    /// Stores the set-up and inputs from which a report is rendered, or returns the reason why they cannot be stored.
     pub(crate) fn put_pending(
         &mut self,
         report: u64,
@@ -335,7 +336,7 @@ impl Writer<'_> {
         self.count(Counter::PendingBytes, -i64::from(pending.bytes));
     }
 
-    /// Stores a blob; says how many bytes it has.
+    /// Stores a blob and returns its size in bytes.
     pub(crate) fn put_pieces(&mut self, kind: Kind, report: u64, blob: &[u8]) -> u32 {
         for (at, piece) in blob.chunks(RECORD_BYTES_MAX).enumerate() {
             self.0.set(piece_key(kind, report, at), Some(piece.into()));
@@ -386,7 +387,7 @@ impl Writer<'_> {
         self.change(counter_key(counter), by);
     }
 
-    /// A number that comes to 0 is removed.
+    /// Adjusts a counter, and removes its record when it reaches 0.
     fn change(&mut self, key: Vec<u8>, by: i64) {
         let before = self.0.get(&key).map_or(0, |value| read_number(&value));
         let after = before.saturating_add_signed(by);

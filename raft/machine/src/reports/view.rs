@@ -1,4 +1,4 @@
-//! Looking at reports: everything here reads some records by their keys, however many there are.
+//! Report queries. Each one reads a few records by key, however many reports are stored.
 
 use super::rows::{
     OfPlayer, PendingReport, PlayerStats, ReportDetails, ReportId, ReportMessages, ReportRow,
@@ -9,60 +9,60 @@ use crate::ids::{PlayerId, RoomId};
 use crate::input::{BattleSetup, NumberedInput};
 use crate::records::{Counter, KeyValue, Kind, Order, Player, Records, read_number};
 
-/// The reports among the records.
+/// Read-only view of the reports in the records.
 #[derive(Clone, Copy)]
 pub struct ReportsView<'a>(&'a dyn Records);
 
-/// Numbers of all ended battles whose reports are kept (contract 6.3, `get_battle_statistics`).
+/// Statistics of all ended battles with a stored report (contract 6.3, `get_battle_statistics`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ReportStatistics {
-    /// How many.
+    /// Number of battles.
     pub battles: u64,
-    /// Different A players and different B players: who was both counts twice.
+    /// Distinct players in seat A plus distinct players in seat B. A player who had both seats counts twice.
     pub players: u64,
-    /// Those that began on a given day or later.
+    /// Number of battles that started on or after the given day.
     pub since_day: u64,
-    /// Those that began on the first day of the given one's week or later.
+    /// Number of battles that started on or after the Monday of the given day's week.
     pub since_week: u64,
-    /// How long they took, in all.
+    /// Total duration in seconds.
     pub seconds: u64,
 }
 
 impl<'a> ReportsView<'a> {
-    /// Of these records.
+    /// Creates a view of these records.
     pub fn of(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
-    /// How many there are.
+    /// Returns the number of reports.
     pub fn count(self) -> u64 {
         let (first, next) = self.bounds();
         next.saturating_sub(first)
     }
 
-    /// Some of them, the newest first.
+    /// Returns a page of reports, newest first.
     pub fn newest(self, offset: u64, limit: usize) -> Vec<ReportRow> {
         let (first, next) = self.bounds();
         numbers_down(first, next, offset, limit).filter_map(|number| self.row(number)).collect()
     }
 
-    /// The one whose battle began first.
+    /// Returns the report whose battle started first.
     pub fn oldest(self) -> Option<ReportRow> {
         self.row(self.bounds().0)
     }
 
-    /// The one with this id.
+    /// Returns the report with this id.
     pub fn find(self, id: ReportId) -> Option<ReportRow> {
         self.row(self.0.report_number(id)?)
     }
 
-    /// How many a player has.
+    /// Returns the number of a player's reports.
     pub fn count_of(self, player: PlayerId) -> u64 {
         let of = self.of_player(player);
         of.next.saturating_sub(of.first)
     }
 
-    /// Some of a player's, the newest first.
+    /// Returns a page of a player's reports, newest first.
     pub fn newest_of(self, player: PlayerId, offset: u64, limit: usize) -> Vec<ReportRow> {
         let OfPlayer { first, next, .. } = self.of_player(player);
         let row = |own: u64| {
@@ -72,12 +72,12 @@ impl<'a> ReportsView<'a> {
         numbers_down(first, next, offset, limit).filter_map(row).collect()
     }
 
-    /// What a player's battles came to; `None` before the first one was played to its end.
+    /// Returns a player's statistics; `None` until they have completed a battle.
     pub fn stats(self, player: PlayerId) -> Option<PlayerStats> {
         self.of_player(player).stats
     }
 
-    /// Numbers of all of them. `today` counts days from 1970-01-01, a Thursday.
+    /// Returns statistics of all reports. `today` is the number of days since 1970-01-01, a Thursday.
     pub fn statistics(self, today: u32) -> ReportStatistics {
         let count = |counter| self.0.counter(counter);
         let monday = today.saturating_sub((today + 3) % 7);
@@ -96,36 +96,36 @@ impl<'a> ReportsView<'a> {
         }
     }
 
-    /// What was rendered of a battle.
+    /// Returns a battle's rendered messages.
     pub fn messages(self, id: ReportId) -> Option<Vec<u8>> {
         let number = self.0.report_number(id)?;
         let ReportMessages::Stored(bytes) = self.row(number)?.messages else { return None };
         Some(self.0.pieces(Kind::REPORT_PIECE, number, bytes))
     }
 
-    /// Why a battle could not go on, if somebody said so ([`FailBattle`](crate::FailBattle)).
+    /// Returns the error message of a failed battle, if one was recorded ([`FailBattle`](crate::FailBattle)).
     pub fn fault(self, id: ReportId) -> Option<String> {
         self.0.fault(self.0.report_number(id)?)
     }
 
-    /// The details of a report; empty if it has none.
+    /// Returns a report's details; empty if it has none.
     pub fn details(self, id: ReportId) -> ReportDetails {
         self.0.report_number(id).map(|number| self.0.details(number)).unwrap_or_default()
     }
 
-    /// How many battles wait to be rendered, and the bytes of what is kept for that.
+    /// Returns the number of pending reports and the total size of their set-ups and inputs.
     pub fn pending_count(self) -> (u64, u64) {
         (self.0.counter(Counter::PendingReports), self.0.counter(Counter::PendingBytes))
     }
 
-    /// The oldest of those that wait.
+    /// Returns the oldest pending reports.
     pub fn pending(self, limit: usize) -> Vec<PendingReport> {
         let (from, to) = Kind::PENDING_REPORT.span(&[]);
         let decode = |value: &[u8]| self.0.decoded(value);
         self.0.range(&from, &to, Order::Up).take(limit).map(|(_, value)| decode(&value)).collect()
     }
 
-    /// Some of those that wait, with their numbers, from this number on.
+    /// Returns pending reports with their numbers, starting at this number.
     pub fn pending_from(self, number: u64, limit: usize) -> Vec<(u64, PendingReport)> {
         let (from, _) = Kind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
         let (_, to) = Kind::PENDING_REPORT.span(&[]);
@@ -133,7 +133,7 @@ impl<'a> ReportsView<'a> {
         found.map(|(key, value)| (read_number(&key[1..]), self.0.decoded(&value))).collect()
     }
 
-    /// Reports of battles that run or wait: all that the cluster may have yet to write elsewhere.
+    /// Returns all open and pending reports: those that may still have to be written to the external database.
     pub fn unwritten(self) -> Vec<ReportId> {
         let id = |number: u64| self.row(number).map(|row| row.id());
         let of = |kind: Kind| {
@@ -144,7 +144,8 @@ impl<'a> ReportsView<'a> {
         [of(Kind::OPEN_REPORT), of(Kind::PENDING_REPORT)].concat()
     }
 
-    /// Whether a battle of this player runs, or waits, and may have yet to be written elsewhere.
+    /// Returns whether this player has an open or pending report, which may still have to be written to the external
+    /// database.
     pub fn awaits(self, player: PlayerId) -> bool {
         [Kind::OPEN_REPORT, Kind::PENDING_REPORT].into_iter().any(|kind| {
             let (from, to) = kind.span(&[]);
@@ -154,7 +155,7 @@ impl<'a> ReportsView<'a> {
         })
     }
 
-    /// What waits of this room, if it does.
+    /// Returns this room's pending report, if any.
     pub fn pending_of(self, room: RoomId) -> Option<PendingReport> {
         let number = self.0.report_number(ReportId::of(room))?;
         let (from, to) = Kind::PENDING_REPORT.span(&[&number.to_be_bytes()]);
@@ -162,13 +163,13 @@ impl<'a> ReportsView<'a> {
         Some(self.0.decoded(&value))
     }
 
-    /// Set-up and inputs of a battle that waits.
+    /// Returns the set-up and inputs of a pending report.
     pub fn pending_battle(
         self,
         pending: &PendingReport,
     ) -> Option<(BattleSetup, Vec<NumberedInput>)> {
         if pending.bytes == 0 {
-            // It waits to be written, not to be rendered.
+            // The report only waits to be written to the database; there is nothing to render.
             return None;
         }
         let number = self.0.report_number(ReportId::of(pending.room))?;
@@ -179,7 +180,7 @@ impl<'a> ReportsView<'a> {
         }
     }
 
-    /// Accounts in the order of their ids, from behind this one on: for who reads all of them in parts.
+    /// Returns a page of accounts in id order, starting after this id.
     pub fn accounts_after(self, after: Option<PlayerId>, at_most: usize) -> Vec<Player> {
         let decode = |value: &[u8]| match Player::decode(value) {
             Ok(player) => player,
@@ -189,7 +190,8 @@ impl<'a> ReportsView<'a> {
         found.take(at_most).map(|(_, value)| decode(&value)).collect()
     }
 
-    /// What players' battles came to, in the same way. Who fought none may be among them.
+    /// Returns a page of player statistics in id order, starting after this id. It may include players with no
+    /// completed battle.
     pub fn stats_after(
         self,
         after: Option<PlayerId>,
@@ -212,7 +214,7 @@ impl<'a> ReportsView<'a> {
         self.0.range(&from, &to, Order::Up).filter(move |(key, _)| Some(key) != skipped.as_ref())
     }
 
-    /// How many reports are open, up to `at_most`.
+    /// Returns the number of open reports, capped at `at_most`.
     pub fn open_count(self, at_most: usize) -> usize {
         let (from, to) = Kind::OPEN_REPORT.span(&[]);
         self.0.range(&from, &to, Order::Up).take(at_most).count()
@@ -231,7 +233,7 @@ impl<'a> ReportsView<'a> {
     }
 }
 
-/// The numbers of a page, from the newest down.
+/// Returns the report numbers of a page, newest first.
 fn numbers_down(first: u64, next: u64, offset: u64, limit: usize) -> impl Iterator<Item = u64> {
     let end = next.saturating_sub(offset).max(first);
     (first..end).rev().take(limit)

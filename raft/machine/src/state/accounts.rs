@@ -1,9 +1,9 @@
-//! Where accounts are kept, and what the others see of one.
+//! The storage location of accounts, and display names.
 //!
-//! Accounts are among the replicated records, or *outside*: in a database that the shells ask, and that
-//! decides what happens to accounts, addresses and codes. The machine then never reads accounts; what it
-//! needs to know of one comes inside the command. Sessions, tokens and their revocation, queue and rooms are
-//! in the machine either way.
+//! Accounts are stored either in the replicated records or in an external database. In the latter case the server
+//! queries the database, which is authoritative for accounts, email addresses and verification codes. The state machine
+//! then never reads accounts; commands carry the account data that it needs. Sessions, tokens, revocations, the queue
+//! and rooms are in the state machine either way.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::Machine;
 use crate::ids::SessionKey;
 use crate::records::Records;
 
-/// Where accounts, addresses and codes are kept.
+/// Storage location of accounts, email addresses and verification codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RecordsHome {
     /// In the replicated records.
     Cluster,
-    /// In the database with this id, which it was given when its tables were made.
+    /// In the external database with this id, which was assigned when its tables were created.
     Database([u8; 16]),
 }
 
@@ -33,17 +33,17 @@ impl fmt::Display for RecordsHome {
 }
 
 impl Machine {
-    /// Where accounts are kept, once that is decided.
+    /// Returns the storage location of accounts, once it is decided.
     pub fn records_home(&self) -> Option<RecordsHome> {
         self.records_home
     }
 
-    /// Whether a database keeps the accounts, and with them reports and statistics.
+    /// Returns whether an external database stores the accounts, and with them the reports and statistics.
     pub fn keeps_records_outside(&self) -> bool {
         matches!(self.records_home, Some(RecordsHome::Database(_)))
     }
 
-    /// What others see of a session's player; one that can't be read gets a name made of his id
+    /// Returns the display name of a session's player, or a name derived from their id if the account cannot be read
     /// (contract 3.6).
     pub fn display_name(&self, records: &dyn Records, key: &SessionKey) -> Arc<str> {
         let outside = self.sessions.get(key).and_then(|session| session.name.clone());

@@ -1,5 +1,5 @@
-//! Battles, as far as everyone must agree on them: ordered inputs, numbered densely from 1, and one
-//! recorded end. A `Leave` is always the last input: engines end at it.
+//! The replicated part of a battle: its inputs, numbered consecutively from 1, and one recorded end. A `Leave` is
+//! always the last input, because engines end the battle there.
 
 use super::due::Due;
 use super::rooms::{End, Room};
@@ -15,14 +15,14 @@ use crate::parties::PartyChanged;
 use crate::ratings::{self, Ended};
 
 impl Room {
-    /// Whether somebody left: the battle only waits for its end to be recorded.
+    /// Returns whether a player has left, in which case the battle only waits for its end to be recorded.
     pub(crate) fn is_left(&self) -> bool {
         self.seats.iter().any(|seat| seat.is_gone())
     }
 }
 
 impl Machine {
-    /// A player is gone for good. Only the first to go leaves a trace in the battle.
+    /// Marks a player as having left permanently. Only the first player to leave appends an input.
     pub(crate) fn leave_battle(
         &mut self,
         turn: &mut Turn<'_>,
@@ -40,12 +40,12 @@ impl Machine {
             self.due.cancel(lost.deadline, Due::Grace(id, seat));
         }
         if first {
-            // A battle that is full is aborted instead: it is over either way.
+            // If the battle is at its input limit, this aborts it, so it ends either way.
             let _ = self.append(turn, id, Input::Leave(seat, reason));
         }
     }
 
-    /// Records a battle's end and frees its players; `None` aborts it.
+    /// Records a battle's end and releases its players. `None` aborts the battle.
     pub(crate) fn finish(
         &mut self,
         turn: &mut Turn<'_>,
@@ -55,7 +55,7 @@ impl Machine {
         self.conclude(turn, id, result, false);
     }
 
-    /// Aborts a battle that has become too old.
+    /// Aborts a battle that has exceeded the maximum age.
     pub(crate) fn finish_old(&mut self, turn: &mut Turn<'_>, id: RoomId) {
         self.conclude(turn, id, None, true);
     }
@@ -95,8 +95,8 @@ impl Machine {
         self.close_report(turn, id, result, too_old);
     }
 
-    /// What follows from an end for those who fought: their ratings, whom they meet next, and their party, which
-    /// fights again.
+    /// Applies a battle's end to its players: updates their ratings and last opponents, or returns their private room
+    /// to the waiting stage.
     fn count(
         &mut self,
         turn: &mut Turn<'_>,
@@ -125,7 +125,7 @@ impl Machine {
         None
     }
 
-    /// Gives an input its number; the one too many aborts the battle.
+    /// Appends an input and returns its number. Exceeding the input limit aborts the battle.
     pub(crate) fn append(
         &mut self,
         turn: &mut Turn<'_>,

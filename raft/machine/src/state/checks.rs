@@ -1,8 +1,8 @@
-//! Which tickets still have to be checked for the active pack, from behaviour level 7 on.
+//! Tracks the tickets that must be revalidated against the active pack, from feature level 7 on.
 //!
-//! The machine can't judge a team. It only knows which pack a ticket was checked for, and holds the ticket back from
-//! pairing while another pack is active, until a [`RecheckTicket`](crate::RecheckTicket) decides it. The ticket keeps its
-//! place meanwhile.
+//! The state machine cannot validate a team. It only tracks which pack a ticket was validated against. While another
+//! pack is active, it excludes the ticket from pairing until a [`RecheckTicket`](crate::RecheckTicket) accepts or
+//! rejects it. The ticket keeps its queue position meanwhile.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +14,14 @@ use crate::input::PackRef;
 use crate::levels::CHECKS_LEVEL;
 use crate::lines::{Line, RuleSetChoice};
 
-/// At most one entry of each kind per ticket. Stored beside the machine: older snapshot versions have no place for it.
+/// Validation state of tickets, with at most one entry of each kind per ticket. Serialized separately because older
+/// snapshot versions have no field for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Checks {
-    /// What the client asked for, which may mean another line under another pack.
+    /// The rule set that each client requested, which may resolve to a different queue with another pack.
     choices: BTreeMap<SessionKey, RuleSetChoice>,
-    /// The places of the held tickets. None is suspended: such a ticket is replaced when its session joins again.
+    /// Positions of the held tickets. Suspended tickets are never held, because they are replaced when their session
+    /// rejoins.
     held: BTreeSet<u64>,
 }
 
@@ -32,12 +34,12 @@ impl Checks {
         self.held.contains(&place)
     }
 
-    /// The places of the held tickets, oldest first.
+    /// Returns the positions of the held tickets, oldest first.
     pub(crate) fn held(&self) -> impl Iterator<Item = u64> {
         self.held.iter().copied()
     }
 
-    /// Records a ticket's choice, and whether it is held.
+    /// Records a ticket's rule set choice and whether the ticket is held.
     pub(crate) fn put(
         &mut self,
         session: &SessionKey,
@@ -60,7 +62,7 @@ impl Checks {
 }
 
 impl Machine {
-    /// Makes this the pack of new battles, and holds every ticket if it is another one than before.
+    /// Sets the pack for new battles. If it differs from the previous one, puts all tickets on hold.
     pub(crate) fn set_active_pack(&mut self, pack: &PackRef) {
         let before = self.nodes.active_pack.replace(pack.clone());
         if self.level < CHECKS_LEVEL || before.as_ref() == Some(pack) {
@@ -74,7 +76,8 @@ impl Machine {
         }
     }
 
-    /// Which rule set this session's client asked for. Where the join didn't say, the ticket's line stands for it.
+    /// Returns the rule set that this session's client requested. If the join did not record it, it is inferred from
+    /// the ticket's queue.
     pub fn choice_of(&self, session: &SessionKey) -> RuleSetChoice {
         if let Some(choice) = self.queue.checks.choices.get(session) {
             return choice.clone();

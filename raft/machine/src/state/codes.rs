@@ -1,19 +1,17 @@
-//! Verification codes (contract 9), and the addresses they prove: which code counts is decided here, so
-//! that it is used once whichever nodes are asked, and so that limits hold over all of them.
+//! Email verification codes (contract 9). Codes are validated in the state machine, so that each is used only once and
+//! the rate limits hold across all nodes.
 //!
-//! There is one code for an address and purpose; a newer one takes its place, not within
-//! [`CODE_RESEND_MS`]. It is good for [`CODE_LIFE_MS`] of log time, until it is used, or until
-//! [`CODE_TRIES_MAX`] wrong ones were given for it: six digits must not be guessed. A void code is kept
-//! until its time is over, since the next one has to wait all the same. Codes are not tied to whoever
-//! asked for them.
+//! There is one code per email address and purpose. A new code replaces it, but not within [`CODE_RESEND_MS`]. A code
+//! is valid for [`CODE_LIFE_MS`] of log time, until it is used, or until [`CODE_TRIES_MAX`] attempts have failed, which
+//! prevents guessing the six digits. An invalidated code is kept until it expires, because the resend interval still
+//! applies. Codes are not tied to the client that requested them.
 //!
-//! How many codes an address is sent and a source asks for is counted in windows of
-//! [`CODE_WINDOW_MS`], each opened by its first code. What is over is forgotten with the next new code.
-//! When the codes or the windows are full, new codes are refused: to forget some would void somebody's
-//! code, or lift a limit.
+//! Codes are counted per email address and per source in windows of [`CODE_WINDOW_MS`], each opened by its first code.
+//! Expired codes and windows are removed when the next code is created. If either table is full, new codes are
+//! rejected, because evicting entries would invalidate a code or reset a rate limit.
 //!
-//! Addresses are compared as they are, letter by letter, and belong to one player at a time. Only where
-//! codes are counted, capitals make no difference: one mailbox must not be flooded by spelling it anew.
+//! Email addresses are compared case-sensitively and belong to one player at a time. Only rate limiting ignores case,
+//! so that a mailbox cannot be flooded by varying the capitalisation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -30,12 +28,12 @@ use crate::limits::{
     CODE_WINDOWS_MAX, CODES_MAX, clipped,
 };
 
-/// What a verification code is good for.
+/// Purpose of a verification code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Purpose {
-    /// Attaching an address to a player.
+    /// Binding an email address to a player.
     Bind,
-    /// Getting a player's id back.
+    /// Recovering a player's id.
     Recover,
 }
 
@@ -48,29 +46,29 @@ impl fmt::Display for Purpose {
     }
 }
 
-/// How many codes may be asked for in [`crate::limits::CODE_WINDOW_MS`]; 0: any number.
+/// Maximum number of codes that may be requested within [`crate::limits::CODE_WINDOW_MS`]; 0 means unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CodeLimits {
-    /// For one e-mail address, whatever for.
+    /// Limit per email address, across all purposes.
     pub per_address: u32,
-    /// By one source.
+    /// Limit per source.
     pub per_source: u32,
 }
 
-/// All codes, and how many were asked for.
+/// All verification codes and their rate limit windows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Codes {
     codes: BTreeMap<Slot, Code>,
     windows: BTreeMap<Counted, Window>,
-    /// The oldest codes first.
+    /// Index of codes, oldest first.
     #[serde(skip)]
     by_age: BTreeSet<(LogTime, Slot)>,
-    /// The windows that end next first.
+    /// Index of windows, earliest expiry first.
     #[serde(skip)]
     by_opening: BTreeSet<(LogTime, Counted)>,
 }
 
-/// What there is one code for.
+/// Key of a code. There is at most one code per key.
 pub(crate) type Slot = (Email, Purpose);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,10 +89,10 @@ impl Code {
     }
 }
 
-/// What codes are counted by.
+/// Key of a rate limit window.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 enum Counted {
-    /// In lower case: to most who take mail, capitals are the same.
+    /// An email address in lower case, because most mail servers ignore case.
     Address(Arc<str>),
     Source(Arc<str>),
 }
@@ -112,7 +110,7 @@ impl Window {
 }
 
 impl Codes {
-    /// How many codes and windows are kept.
+    /// Returns the number of stored codes and windows.
     pub(crate) fn counts(&self) -> (usize, usize) {
         (self.codes.len(), self.windows.len())
     }
@@ -138,7 +136,7 @@ impl Codes {
         }
     }
 
-    /// Puts a code in its place if there may be one more of all that it counts as.
+    /// Stores a new code if the resend interval, rate limits and capacity allow it.
     pub(crate) fn create(
         &mut self,
         slot: Slot,
@@ -180,7 +178,7 @@ impl Codes {
         Ok(())
     }
 
-    /// The code itself, if this is it; counts a try that is wrong.
+    /// Returns the stored code if it is valid and matches `hash`. A mismatch counts as a failed attempt.
     pub(crate) fn check(
         &mut self,
         slot: &Slot,
