@@ -357,6 +357,6 @@ impl Records for MemoryRecords {
     }
 
     fn unreadable(&self, why: &CodecError) -> ! {
-        panic!("a record can't be read: {why}")
+        panic!("cannot decode a record: {why}")
     }
 }
