@@ -1,15 +1,15 @@
-//! Redis, the window through which other services see this cluster: what is in it is a copy, and nothing that is
-//! decided waits for it.
+//! Redis integration, through which other services observe this cluster. Redis holds only a copy, and no decision waits
+//! for it.
 //!
-//! [`Redis`] is a connection that may be away. A call is answered within [`RedisSettings::timeout`], whatever the
-//! other side does: one that accepts connections and never answers is as good as dead. One failure takes the
-//! connection away for everybody (the circuit is open), and calls are refused at once, until a probe of the
-//! `keeper` has been answered. So a Redis that is away costs one time-out, not one for each caller.
+//! [`Redis`] is a client with a circuit breaker. Every call completes within [`RedisSettings::timeout`], so a server
+//! that accepts connections but never responds is treated as down. One failure drops the connection for all callers
+//! (the circuit opens), and calls fail immediately until a probe by the `reconnect` task succeeds. An outage therefore
+//! costs one timeout, not one per caller.
 //!
-//! A server that says that it is not, or no longer, the one that takes writes (`meaning`) goes on being asked while the
-//! `keeper` connects anew: behind the same address may be another one since a failover.
+//! A server that reports that it is not, or no longer, the primary (`error_class`) stays in use while the task
+//! reconnects, because after a failover the same address may lead to another server.
 //!
-//! Keys stand in `keys.rs` alone. Without a setting that names a Redis none of this exists.
+//! All key names are defined in `keys.rs`. None of this runs unless Redis is configured.
 
 pub mod blacklist;
 mod figures;
@@ -37,50 +37,51 @@ use self::meaning::Meaning;
 use crate::addresses::redis::Address;
 use crate::config::RedisSettings;
 
-/// Calls that wait for their answers at once; one more is refused as busy.
+/// Maximum number of calls in flight. Further calls fail as busy.
 const WAITING_MAX: usize = 1_024;
 
-/// Keys that are looked at for one page of a walk.
+/// The `COUNT` of each `SCAN`.
 const SCANNED: usize = 500;
 
-/// A refused write is believed for so long. Who was refused writes again sooner (the registry), so this is refreshed.
+/// How long Redis is assumed not to accept writes after it rejects one. The registry retries sooner, which renews this
+/// period.
 const BELIEVED: Duration = Duration::from_secs(2);
 
-/// Why there is no answer. Nobody's request fails for it.
+/// Error of a Redis call. It never fails a client's request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RedisError {
-    /// It is known to be away; nothing was sent.
-    #[error("Redis is away")]
+    /// Redis is known to be down. Nothing was sent.
+    #[error("Redis is unreachable")]
     Away,
-    /// Too many calls wait already; nothing was sent.
-    #[error("too many calls wait for Redis")]
+    /// Too many calls are in flight. Nothing was sent.
+    #[error("too many calls are waiting for Redis")]
     Busy,
-    /// No answer in time, or the connection broke: it may have happened.
-    #[error("Redis has not answered: {0}")]
+    /// The call timed out or the connection broke. The command may have run.
+    #[error("Redis did not respond: {0}")]
     Lost(String),
-    /// It has answered with an error: it did not happen.
-    #[error("Redis refuses: {0}")]
+    /// Redis returned an error. The command had no effect.
+    #[error("Redis rejected the command: {0}")]
     Refused(String),
 }
 
-/// Whether it is there. The number grows with each connection: whoever sees another one than before may have
-/// missed something.
+/// State of the Redis connection. The connection number increases with every reconnect; a caller that sees it change
+/// may have missed something.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Presence {
-    /// Whether calls are sent.
+    /// Whether Redis is connected, so that calls are sent.
     pub up: bool,
-    /// How many connections there have been.
+    /// Number of connections made so far.
     pub connection: u64,
 }
 
-/// Where a walk through all keys is.
+/// Position of a scan over all keys.
 struct Page {
-    /// The servers that are left; one without a name is the only one.
+    /// The servers left to scan. `None` stands for a standalone server.
     masters: Vec<Option<(String, u16)>>,
     cursor: u64,
 }
 
-/// See the module's text.
+/// A shared Redis client with a circuit breaker.
 #[derive(Clone)]
 pub struct Redis(Arc<Inner>);
 
@@ -92,31 +93,32 @@ struct Inner {
     link: RwLock<Option<Link>>,
     waiting: Semaphore,
     presence: watch::Sender<Presence>,
-    /// Told when a call has found out that it is away, or that another one should be asked.
+    /// Notified when a call finds that Redis is down or that another server should be used.
     failed: Notify,
-    /// Whether another server may take writes behind the same address.
+    /// Whether the same address may now lead to a different primary.
     stale: AtomicBool,
-    /// Whether one of the addresses has been heard to be of a Redis Cluster.
+    /// Whether a server has reported that it belongs to a Redis Cluster.
     of_cluster: AtomicBool,
     info: RwLock<Option<ServerInfo>>,
-    /// When a write was refused last.
+    /// Time of the last rejected write.
     refused: Mutex<Option<Instant>>,
     figures: Figures,
     log: Told,
 }
 
-/// What the log is told of troubles that may last.
+/// Log rate limiting for ongoing error conditions.
 #[derive(Default)]
 struct Told {
     away: Lasting,
     refuses_writes: Lasting,
-    /// For each operation.
+    /// One per operation.
     forbidden: [Lasting; Operation::ALL.len()],
     deaf: Lasting,
 }
 
 impl Redis {
-    /// Begins to connect, and goes on for ever; returns at once. It ends with the last handle.
+    /// Starts a task that connects and reconnects in the background, and returns immediately. The task exits when the
+    /// last handle is dropped.
     pub fn start(settings: &RedisSettings, address: Address) -> Self {
         let inner = Arc::new(Inner {
             address,
@@ -138,42 +140,42 @@ impl Redis {
         Self(inner)
     }
 
-    /// What stands before all keys.
+    /// Returns the prefix of all keys.
     pub fn prefix(&self) -> &str {
         &self.0.prefix
     }
 
-    /// Whether it is there.
+    /// Returns the connection state.
     pub fn presence(&self) -> Presence {
         *self.0.presence.borrow()
     }
 
-    /// To be told when that changes.
+    /// Subscribes to changes of the connection state.
     pub fn watch(&self) -> watch::Receiver<Presence> {
         self.0.presence.subscribe()
     }
 
-    /// Whether it takes writes, as far as is known: one that is full answers, but what is written is not there.
+    /// Returns whether Redis is believed to accept writes. A full server still responds but rejects them.
     pub fn takes_writes(&self) -> bool {
         self.0.refused.lock().is_none_or(|at| at.elapsed() >= BELIEVED)
     }
 
-    /// What it said of itself last; `None` while it is away.
+    /// Returns the latest server information, or `None` while Redis is down.
     pub fn info(&self) -> Option<ServerInfo> {
         self.0.info.read().clone()
     }
 
-    /// What was asked, how long that took, and what failed.
+    /// Returns the call, latency and failure metrics.
     pub fn figures(&self) -> &Figures {
         &self.0.figures
     }
 
-    /// Where it is, without password, for the log.
+    /// Returns the address, which is logged without its password.
     pub fn address(&self) -> &Address {
         &self.0.address
     }
 
-    /// One command.
+    /// Runs one command.
     pub async fn call<T: FromRedisValue>(
         &self,
         operation: Operation,
@@ -182,8 +184,8 @@ impl Redis {
         self.with(operation, |mut link| async move { command.query_async(&mut link).await }).await
     }
 
-    /// A command that does no harm when it is done twice: once more where the connection was found dead, as one is that a
-    /// firewall has forgotten, and there is another one in time.
+    /// Runs an idempotent command. If the connection turns out to be dead, for example because a firewall dropped it,
+    /// retries once if a new connection is made in time.
     pub async fn question<T: FromRedisValue>(
         &self,
         operation: Operation,
@@ -202,7 +204,7 @@ impl Redis {
         self.call(operation, command).await
     }
 
-    /// Several commands in one round trip. In a Redis Cluster all keys must be in one slot.
+    /// Runs several commands in one round trip. In a Redis Cluster, all keys must be in one slot.
     pub async fn pipe<T: FromRedisValue>(
         &self,
         operation: Operation,
@@ -211,8 +213,8 @@ impl Redis {
         self.with(operation, |mut link| async move { pipeline.query_async(&mut link).await }).await
     }
 
-    /// A script, by its digest, or as a whole where a server does not know it: one that has just been given the key's slot
-    /// may have been told of no script yet. In a Redis Cluster all keys must be in one slot.
+    /// Runs a script by its digest, falling back to its source if the server has not cached it, as can happen after the
+    /// key's slot has moved. In a Redis Cluster, all keys must be in one slot.
     pub async fn script<T: FromRedisValue>(
         &self,
         operation: Operation,
@@ -237,8 +239,8 @@ impl Redis {
         running.await
     }
 
-    /// Keys of one pattern, a page of them: the servers that have keys are looked through one after the other. `None`
-    /// begins, and is given behind the last page. Keys may come twice.
+    /// Returns one page of the keys that match `pattern`, scanning the primaries one after another. Pass `None` to
+    /// start; `None` is returned after the last page. A key may be returned twice.
     async fn scan(
         &self,
         operation: Operation,
@@ -306,14 +308,14 @@ impl Redis {
             }
             Err(_) => Err(self
                 .0
-                .lose(number, &format!("nothing within {} ms", self.0.timeout.as_millis()))),
+                .lose(number, &format!("timed out after {} ms", self.0.timeout.as_millis()))),
         }
     }
 }
 
 impl Inner {
-    /// Gives everybody this connection. Who loses it at once waits for the lock: otherwise it would be said to be there
-    /// after it has been taken away, and nobody would look for another one.
+    /// Installs a new connection. The lock is held while the state is published; otherwise a connection that fails at
+    /// once could be reported as up after its removal, and would never be replaced.
     fn found(&self, found: Link) {
         let mut link = self.link.write();
         let number = found.number;
@@ -321,7 +323,7 @@ impl Inner {
         self.presence.send_modify(|now| *now = Presence { up: true, connection: number });
     }
 
-    /// Takes this connection away, unless another one is there already.
+    /// Drops this connection, unless it has already been replaced.
     fn lose(&self, number: u64, reason: &str) -> RedisError {
         let mut link = self.link.write();
         if link.as_ref().is_some_and(|link| link.number == number) {
@@ -329,18 +331,18 @@ impl Inner {
             self.presence.send_modify(|presence| presence.up = false);
             self.failed.notify_one();
             if let Some(times) = self.log.away.met(&reason) {
-                tracing::warn!(redis = %self.address, reason, times, "Redis is away");
+                tracing::warn!(redis = %self.address, reason, times, "Redis is unreachable");
             }
         }
         RedisError::Lost(reason.to_owned())
     }
 
-    /// Notes what a refusal says of the server and of this node's rights there.
+    /// Records what an error reply reveals about the server and this node's permissions.
     fn note(&self, operation: Operation, meaning: Meaning, error: &redis::RedisError) {
         if meaning.takes_no_writes {
             *self.refused.lock() = Some(Instant::now());
             if let Some(times) = self.log.refuses_writes.met(&error.code().unwrap_or_default()) {
-                tracing::warn!(redis = %self.address, %error, times, "Redis takes no writes");
+                tracing::warn!(redis = %self.address, %error, times, "Redis is rejecting writes");
             }
         }
         if meaning.forbidden
@@ -348,7 +350,7 @@ impl Inner {
         {
             tracing::warn!(
                 redis = %self.address, %error, times, operation = operation.name(),
-                "this node's user of Redis may not do what it should: docs/redis.md names the rights"
+                "this node's Redis user lacks a required permission: see docs/redis.md"
             );
         }
         if meaning.of_cluster {
@@ -359,13 +361,13 @@ impl Inner {
         }
     }
 
-    /// Forgets a refusal that is believed no more.
+    /// Clears the record of a rejected write once it has expired.
     fn forgive(&self) {
         let mut refused = self.refused.lock();
         if refused.is_some_and(|at| at.elapsed() >= BELIEVED) {
             *refused = None;
             if self.log.refuses_writes.over() {
-                tracing::info!(redis = %self.address, "Redis takes writes again");
+                tracing::info!(redis = %self.address, "Redis is accepting writes again");
             }
         }
     }

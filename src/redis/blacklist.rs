@@ -1,11 +1,12 @@
-//! Revoked tokens (`auth:blacklist:*`, contract 7.3), in both directions.
+//! Synchronises revoked tokens with Redis (`auth:blacklist:*`, contract 7.3) in both directions.
 //!
-//! What this cluster revokes is decided in the log and written here for other services: at once by whoever was
-//! asked, and all of it by the leader whenever a Redis has come back, has lost what was in it, or another node leads;
-//! and by whoever could not write what he was asked for, once he can. What other services
-//! revoke is looked up here, remembered for [`FRESH_FOR`], and put into the log as soon as somebody comes with
-//! such a token, or is found to be connected by one (`gateway/revoked.rs`): from then on it holds without Redis, too.
-//! While Redis is away the log alone decides.
+//! This cluster's revocations are committed to the Raft log and then written to Redis for other services. The node that
+//! handles the request writes the revocation immediately, and retries later if that fails. The leader rewrites all of
+//! them after Redis reconnects or loses its data, and after a leader change.
+//!
+//! Revocations by other services are looked up in Redis and cached for [`FRESH_FOR`]. They are proposed to the Raft log
+//! as soon as a client presents such a token or is found to be connected with one (`gateway/revoked.rs`), and from then
+//! on hold without Redis. While Redis is down, only the Raft log is consulted.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,38 +24,38 @@ use tracing::{debug, info};
 use super::mirror::Mirror;
 use super::{Operation, Redis, RedisError, keys};
 
-/// How long what Redis said of a token is remembered.
+/// How long a lookup result is cached.
 const FRESH_FOR: Duration = Duration::from_secs(2);
-/// How many tokens are remembered; when all are fresh, all are forgotten.
+/// Maximum number of cached tokens. If the cache is full and no entry has expired, it is cleared.
 const TOKENS_MAX: usize = 20_000;
-/// How often it is looked whether all revocations have to be written again.
+/// Interval between checks for whether all revocations must be rewritten.
 const LOOK: Duration = Duration::from_millis(500);
-/// How often all are written again for no reason: somebody may have removed one.
+/// Interval between unconditional rewrites, in case a key was deleted.
 const SWEEP: Duration = Duration::from_secs(600);
-/// Revocations written at once.
+/// Number of revocations per pipeline.
 const BATCH: usize = 200;
-/// Tokens that may be asked for in one go.
+/// Maximum number of tokens per lookup.
 pub(crate) const PAGE: usize = 200;
-/// Of these, so many at once where each is asked for alone.
+/// Number of concurrent commands when tokens are looked up individually.
 const AT_ONCE: usize = 16;
-/// Pause between two writes.
+/// Delay between batches.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// See the module's text.
+/// The token blacklist in Redis, with a lookup cache.
 pub struct Blacklist {
     redis: Redis,
     seen: Mutex<HashMap<TokenId, (Instant, bool)>>,
-    /// This node could not write a revocation.
+    /// Whether this node failed to write a revocation.
     missing: AtomicBool,
 }
 
 impl Blacklist {
-    /// The blacklist in this Redis.
+    /// Creates a blacklist backed by this Redis.
     pub fn new(redis: Redis) -> Arc<Self> {
         Arc::new(Self { redis, seen: Mutex::default(), missing: AtomicBool::new(false) })
     }
 
-    /// Whether somebody has put this token there; false while Redis is away.
+    /// Returns whether the token is blacklisted in Redis. Returns `false` while Redis is down.
     pub async fn has(&self, token: TokenId) -> bool {
         let now = Instant::now();
         if let Some((at, revoked)) = self.seen.lock().get(&token).copied()
@@ -69,14 +70,14 @@ impl Blacklist {
                 revoked
             }
             Err(error) => {
-                debug!(%error, "the blacklist could not be asked");
+                debug!(%error, "failed to query the blacklist");
                 false
             }
         }
     }
 
-    /// Which of these somebody has put there: one command for all of them where there is one server, and none of them is
-    /// looked at one by one unless it says that there is one. At most [`PAGE`] of them.
+    /// Returns those of at most [`PAGE`] tokens that are blacklisted. On a standalone server, one command checks them
+    /// all, and they are looked up individually only if it finds any.
     pub(crate) async fn those_of(&self, page: &[TokenId]) -> Result<Vec<TokenId>, RedisError> {
         let key = |token| keys::revoked(self.redis.prefix(), token);
         if !self.is_spread() {
@@ -102,7 +103,7 @@ impl Blacklist {
         Ok(revoked)
     }
 
-    /// Each key of a Redis Cluster may be in another slot.
+    /// Returns whether this is a Redis Cluster, where each key may be in a different slot.
     fn is_spread(&self) -> bool {
         self.redis.info().is_some_and(|info| info.cluster)
     }
@@ -118,19 +119,19 @@ impl Blacklist {
         seen.insert(token, (now, revoked));
     }
 
-    /// A token of this cluster counts no more, for so long as its signature is good.
+    /// Blacklists one of this cluster's tokens for the rest of its lifetime.
     pub async fn write(&self, token: TokenId, remaining_ms: u64) {
         let mut pipeline = redis::pipe();
         add(&mut pipeline, self.redis.prefix(), token, remaining_ms);
         let written: Result<(), RedisError> =
             self.redis.pipe(Operation::Blacklist, &pipeline).await;
         if let Err(error) = written {
-            debug!(%error, "a revocation is written once Redis takes it");
+            debug!(%error, "failed to write a revocation to Redis; will retry");
             self.missing.store(true, Ordering::Relaxed);
         }
     }
 
-    /// Writes all that is revoked whenever some of it may be missing there.
+    /// Rewrites all revocations whenever some may be missing from Redis.
     pub async fn keep(self: Arc<Self>, cluster: Cluster, mirror: Arc<Mirror>) {
         let mut written: Option<((u64, u64), Instant)> = None;
         let mut look = interval(LOOK);
@@ -138,7 +139,7 @@ impl Blacklist {
             look.tick().await;
             let presence = self.redis.presence();
             let leads = cluster.status().is_leader;
-            // The mirror notices a Redis that was emptied, on a connection that lives on.
+            // The mirror detects a flush of Redis even if the connection stays up.
             let now = (presence.connection, mirror.projections());
             let done = written.is_some_and(|(at, when)| at == now && when.elapsed() < SWEEP);
             if !leads {
@@ -148,17 +149,17 @@ impl Blacklist {
             if !presence.up || !due {
                 continue;
             }
-            // First: what can't be written meanwhile is missing once more.
+            // Clear the flag first, so that a write that fails in the meantime sets it again.
             self.missing.store(false, Ordering::Relaxed);
             match self.write_all(&cluster).await {
                 Ok(count) => {
                     if count > 0 {
-                        info!(revocations = count, "the blacklist in Redis is complete");
+                        info!(revocations = count, "wrote the full blacklist to Redis");
                     }
                     written = leads.then(|| (now, Instant::now()));
                 }
                 Err(error) => {
-                    debug!(%error, "the blacklist could not be written");
+                    debug!(%error, "failed to write the blacklist");
                     self.missing.store(true, Ordering::Relaxed);
                 }
             }
@@ -193,7 +194,7 @@ fn add(pipeline: &mut Pipeline, prefix: &str, token: TokenId, remaining_ms: u64)
     pipeline.arg("expiry").arg(wall.saturating_add(remaining_ms));
     pipeline.arg("reason").arg("revoked").ignore();
     pipeline.cmd("HSETNX").arg(&key).arg("revokedAt").arg(wall).ignore();
-    // Its largest value is far beyond any token's life.
+    // The fallback is far longer than any token's lifetime.
     let remaining = i64::try_from(remaining_ms).unwrap_or(i64::MAX / 2);
     pipeline.cmd("PEXPIRE").arg(&key).arg(remaining).ignore();
 }

@@ -1,4 +1,4 @@
-//! What was asked of Redis, how long it took, and what failed.
+//! Metrics for Redis calls: counts, latencies and failures.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,20 +7,20 @@ use serverv2_raft::{Durations, HistogramCounts};
 
 use super::RedisError;
 
-/// What a call is for: the label of its figures.
+/// The purpose of a call, used as its metric label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Operation {
-    /// Whether it is there.
+    /// Health check.
     Heartbeat,
     /// Login sessions.
     Session,
     /// Revoked tokens.
     Blacklist,
-    /// Instances of the service.
+    /// Service registry.
     Registry,
     /// Messages to other servers.
     Publish,
-    /// The copy of rooms, queue and connections.
+    /// The mirror of rooms, the queue and connections.
     Mirror,
 }
 
@@ -46,10 +46,10 @@ impl Operation {
     }
 }
 
-/// Why calls had no answer, by name.
+/// Label values for the reasons why a call failed.
 const FAILURES: [&str; 4] = ["away", "busy", "lost", "refused"];
 
-/// See the module's text.
+/// Metrics for Redis calls.
 #[derive(Debug, Default)]
 pub struct Figures {
     answers: [Durations; Operation::ALL.len()],
@@ -60,7 +60,7 @@ pub struct Figures {
 impl Figures {
     pub(super) fn count(&self, operation: Operation, took: Duration, failed: Option<&RedisError>) {
         let failure = match failed {
-            // An answer, too: the server was there.
+            // An error reply is still a response, so its latency is recorded.
             None | Some(RedisError::Refused(_)) => {
                 self.answers[operation as usize].add(took);
                 if failed.is_none() {
@@ -82,17 +82,17 @@ impl Figures {
         self.probes[usize::from(answered)].fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Time to the answers, by operation.
+    /// Returns the response latencies by operation.
     pub fn answers(&self) -> impl Iterator<Item = (&'static str, HistogramCounts)> {
         Operation::ALL.into_iter().map(|of| (of.name(), self.answers[of as usize].read()))
     }
 
-    /// Calls without an answer, and refused ones.
+    /// Returns the number of unanswered and rejected calls by reason.
     pub fn failures(&self) -> impl Iterator<Item = (&'static str, u64)> {
         FAILURES.into_iter().zip(self.failures.iter().map(|count| count.load(Ordering::Relaxed)))
     }
 
-    /// Tries to connect: those that failed, those that did not.
+    /// Returns the numbers of failed and successful connection attempts.
     pub fn probes(&self) -> [(&'static str, u64); 2] {
         let read = |answered: bool| self.probes[usize::from(answered)].load(Ordering::Relaxed);
         [("failed", read(false)), ("connected", read(true))]

@@ -1,6 +1,6 @@
-//! Keeps a connection: makes it, asks it once a second whether it is there, and makes another one when it is not,
-//! in pauses that grow and are never the same on two nodes. Where another server may take writes by now, it connects
-//! anew, and lets go of the old connection once it has the new one.
+//! Maintains the Redis connection: connects, sends a heartbeat every second, and reconnects with jittered exponential
+//! backoff. If another server may have become the primary, it reconnects and keeps the old connection until the new one
+//! is ready.
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
@@ -15,42 +15,42 @@ use super::link::Link;
 use super::meaning::{Meaning, is_answer};
 use super::{Inner, Operation, Redis, sentinel};
 
-/// The first pause between two tries to connect is this at least, whatever the settings say.
+/// Minimum backoff between connection attempts, regardless of the settings.
 const PAUSE_MIN: Duration = Duration::from_millis(10);
-/// No pause is longer.
+/// Maximum backoff between connection attempts.
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Pauses between two looks for a server that takes writes grow up to this.
+/// Maximum backoff between attempts to find a primary.
 const STALE_PAUSE_MAX: Duration = Duration::from_secs(5);
-/// A connection that lasted for so long was a good one: whatever ends it is a new trouble.
+/// A connection that lasts this long is considered stable, and resets the backoff.
 pub(super) const GOOD_AFTER: Duration = Duration::from_secs(10);
-/// How often it is asked for news when nobody else asks.
+/// Interval between heartbeats.
 const HEARTBEAT: Duration = Duration::from_secs(1);
-/// How often Sentinels are asked whether another server is the primary by now: the former one may not know it yet.
+/// Interval between asking the Sentinels for the current primary. A demoted primary may not know of its demotion yet.
 const LOOK: Duration = Duration::from_secs(5);
-/// A connection is made within so many time-outs.
+/// Timeout for connecting, as a multiple of the command timeout.
 pub(super) const PATIENCE: u32 = 5;
 
-/// What the server says of itself (contract 1.3).
+/// Information reported by the Redis server (contract 1.3).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServerInfo {
-    /// How long it took to say it.
+    /// Round-trip time of the `PING`.
     pub response: Duration,
-    /// Connections to it, of anybody.
+    /// Total number of connected clients.
     pub connected_clients: u64,
-    /// As it writes it for people.
+    /// Memory usage, in human-readable form.
     pub used_memory: String,
-    /// Seconds.
+    /// Uptime in seconds.
     pub uptime_s: u64,
-    /// Whether keys are spread over several servers.
+    /// Whether this is a Redis Cluster.
     pub cluster: bool,
 }
 
-/// The first pause, of which `REDIS_RETRY_DELAY` has this to say.
+/// Returns the initial backoff: `REDIS_RETRY_DELAY`, clamped to the allowed range.
 pub(super) fn first_pause(wanted: Duration) -> Duration {
     wanted.clamp(PAUSE_MIN, PAUSE_MAX)
 }
 
-/// Works until the last handle is gone.
+/// Maintains the connection until the last handle is dropped.
 pub(super) async fn keep(inner: Weak<Inner>, first_pause: Duration) {
     let (mut number, mut pause, mut stale_pause) = (0, first_pause, first_pause);
     loop {
@@ -61,7 +61,7 @@ pub(super) async fn keep(inner: Weak<Inner>, first_pause: Duration) {
                 number += 1;
                 let began = Instant::now();
                 if it.log.away.over() || number == 1 {
-                    info!(redis = %it.address, cluster = server.cluster, "Redis is there");
+                    info!(redis = %it.address, cluster = server.cluster, "connected to Redis");
                 }
                 *it.info.write() = Some(server);
                 let server = link.server.clone();
@@ -73,7 +73,7 @@ pub(super) async fn keep(inner: Weak<Inner>, first_pause: Duration) {
                     continue;
                 }
                 match end {
-                    // One that can be reached and not be used would else be connected to without a pause.
+                    // Back off, or a reachable but unusable server would cause a tight reconnect loop.
                     End::Gone => {
                         sleep(jittered(pause)).await;
                         pause = (pause * 2).min(PAUSE_MAX);
@@ -83,9 +83,9 @@ pub(super) async fn keep(inner: Weak<Inner>, first_pause: Duration) {
             }
             Err(error) => {
                 if let Some(times) = it.log.away.met(&error) {
-                    info!(redis = %it.address, %error, times, "Redis can't be reached yet");
+                    info!(redis = %it.address, %error, times, "Redis is not reachable yet");
                 } else {
-                    debug!(redis = %it.address, %error, "Redis can't be reached");
+                    debug!(redis = %it.address, %error, "failed to connect to Redis");
                 }
                 drop(it);
                 sleep(jittered(pause)).await;
@@ -95,15 +95,15 @@ pub(super) async fn keep(inner: Weak<Inner>, first_pause: Duration) {
     }
 }
 
-/// Why a connection is no longer watched.
+/// The reason why monitoring of a connection ended.
 enum End {
-    /// It has gone.
+    /// The connection was lost.
     Gone,
-    /// Another server may take writes.
+    /// Another server may be the primary.
     Stale,
 }
 
-/// The probe: a new connection that answers.
+/// Probes Redis: opens a connection and checks that it responds.
 async fn connect(inner: &Inner, number: u64) -> Result<(Link, ServerInfo), String> {
     let probe = async {
         let of_cluster = inner.of_cluster.load(Ordering::Relaxed);
@@ -120,7 +120,7 @@ async fn connect(inner: &Inner, number: u64) -> Result<(Link, ServerInfo), Strin
     probed
 }
 
-/// Returns when the connection has gone, or when a better one is looked for: not before `patient_until`.
+/// Monitors the connection. Returns when it is lost, or when it is stale and `patient_until` has passed.
 async fn watch(inner: &Weak<Inner>, server: &ConnectionAddr, patient_until: Instant) -> End {
     let mut looked = Instant::now();
     loop {
@@ -157,7 +157,7 @@ async fn watch(inner: &Weak<Inner>, server: &ConnectionAddr, patient_until: Inst
 
 async fn ask(inner: &Inner, link: &mut Link) -> RedisResult<ServerInfo> {
     let began = Instant::now();
-    // What every user may do; an answer is an answer.
+    // Every user may run `PING`, and a reply proves that the server is up.
     let () = cmd("PING").query_async(link).await?;
     let response = began.elapsed();
     let cluster = link.is_cluster();
@@ -187,7 +187,7 @@ async fn ask(inner: &Inner, link: &mut Link) -> RedisResult<ServerInfo> {
     })
 }
 
-/// Between a half and the whole of it.
+/// Returns a random duration between half of `pause` and all of it.
 pub(super) fn jittered(pause: Duration) -> Duration {
     pause.mul_f64(rand::rng().random_range(0.5..=1.0))
 }

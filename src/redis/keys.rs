@@ -1,83 +1,83 @@
-//! All keys and channels, and nowhere else.
+//! Names of all Redis keys and channels. None is defined elsewhere.
 
 use serverv2_machine::{FamilyId, PlayerId, RoomId, TokenId};
 
-/// Ids of all instances: a set.
+/// Set of all instance IDs.
 pub(crate) fn instances(prefix: &str) -> String {
     format!("{prefix}service:instances")
 }
 
-/// What one instance says of itself: a hash.
+/// Hash that describes one instance.
 pub(crate) fn instance(prefix: &str, id: &str) -> String {
     format!("{prefix}service:instance:{id}")
 }
 
-/// A token that counts no more: a hash that expires with it.
+/// Hash for a revoked token. Expires with the token.
 pub(crate) fn revoked(prefix: &str, token: &TokenId) -> String {
     format!("{prefix}auth:blacklist:{token}")
 }
 
-/// Where the nodes of one cluster tell each other about sockets: a channel of nobody else.
+/// Private channel on which the nodes of one cluster exchange socket notices.
 pub(crate) fn notices(prefix: &str, cluster: u128) -> String {
     format!("{prefix}serverv2:{cluster:032x}:notices")
 }
 
-/// As whom Node servers know this cluster.
+/// The ID by which Node servers know this cluster.
 pub(crate) fn node_uid(cluster: u128) -> String {
     format!("serverv2-{cluster:032x}")
 }
 
-/// All channels on which Node servers broadcast in the namespace `/`.
+/// Pattern of all channels on which Node servers broadcast in the namespace `/`.
 pub(crate) fn node_broadcasts(key: &str) -> String {
     format!("{key}#/#*")
 }
 
-/// The one for everybody, or for one room.
+/// Broadcast channel for all sockets, or for one room.
 pub(crate) fn node_channel(key: &str, room: Option<&str>) -> String {
     room.map_or_else(|| format!("{key}#/#"), |room| format!("{key}#/#{room}#"))
 }
 
-/// A room: a hash.
+/// Hash for a room.
 pub(crate) fn room(prefix: &str, room: &RoomId) -> String {
     format!("{prefix}room:{room}")
 }
 
-/// A player's connection: a hash.
+/// Hash for a player's connection.
 pub(crate) fn connection(prefix: &str, player: &PlayerId) -> String {
     format!("{prefix}player:connections:{player}")
 }
 
-/// Ids of all players who wait for a match: a set.
+/// Set of the IDs of all players in the matchmaking queue.
 pub(crate) fn queue(prefix: &str) -> String {
     format!("{prefix}matchmaking:queue")
 }
 
-/// The fence of that set, in its slot of a Redis Cluster.
+/// Fence for the queue set, in the same Redis Cluster slot as the set.
 pub(crate) fn queue_fence(prefix: &str) -> String {
     format!("{prefix}{{{prefix}matchmaking:queue}}:fence")
 }
 
-/// A player who waits for a match: a hash.
+/// Hash for a player in the matchmaking queue.
 pub(crate) fn queued(prefix: &str, player: &PlayerId) -> String {
     format!("{prefix}matchmaking:player:{player}")
 }
 
-/// A player's newest login: a hash that expires with it.
+/// Hash for a player's newest login. Expires with the login.
 pub(crate) fn newest_login(prefix: &str, player: &PlayerId) -> String {
     format!("{prefix}session:{player}")
 }
 
-/// One of a player's logins: a hash that expires with it.
+/// Hash for one of a player's logins. Expires with the login.
 pub(crate) fn login(prefix: &str, player: &PlayerId, login: &FamilyId) -> String {
     format!("{prefix}session:{player}:{login}")
 }
 
-/// How far the mirror is, and whose it is: a hash.
+/// Hash with the mirror's applied index and the cluster that owns it.
 pub(crate) fn mirror(prefix: &str) -> String {
     format!("{prefix}mirror:applied")
 }
 
-/// What a key of the mirror is of.
+/// A parsed mirror key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Mirrored {
     /// A room.
@@ -88,19 +88,19 @@ pub(super) enum Mirrored {
     Queued(PlayerId),
     /// A player's newest login.
     NewestLogin(PlayerId),
-    /// One of a player's logins, if its name is that of one.
+    /// One of a player's logins. The login ID is not validated.
     Login(PlayerId, String),
-    /// Of nothing that could be there.
+    /// Not a valid mirror key.
     Nothing,
 }
 
-/// Patterns of all keys that the mirror alone writes, one for each of their kinds.
+/// Returns one pattern for each kind of key that only the mirror writes.
 pub(crate) fn mirrored(prefix: &str) -> [String; 4] {
     ["room:*", "player:connections:*", "matchmaking:player:*", "session:*"]
         .map(|kind| format!("{prefix}{kind}"))
 }
 
-/// What one of them is of.
+/// Parses a mirror key.
 pub(super) fn read_mirrored(prefix: &str, key: &str) -> Mirrored {
     let key = key.strip_prefix(prefix).unwrap_or_default();
     let of = |kind: &str| key.strip_prefix(kind);
@@ -130,7 +130,7 @@ mod tests {
             rest in prop_oneof!["[A-Za-z0-9_-]{21}", "[A-Za-z0-9_-]{21}:[A-Za-z0-9_-]{14}", "\\PC{0,40}"],
         ) {
             let key = format!("game:{kind}{rest}");
-            // Only of something whose key it is.
+            // A parsed key must format back to the same key.
             match read_mirrored("game:", &key) {
                 Mirrored::Room(id) => prop_assert_eq!(room("game:", &id), key),
                 Mirrored::Connection(id) => prop_assert_eq!(connection("game:", &id), key),

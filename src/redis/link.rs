@@ -1,4 +1,4 @@
-//! One connection, to a single Redis or to a Redis Cluster: which of them, it is asked when connecting.
+//! A connection to a standalone Redis or a Redis Cluster. The kind is detected when connecting.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -18,19 +18,19 @@ use super::meaning::Meaning;
 use super::sentinel;
 use crate::addresses::redis::Address;
 
-/// How often a server of a Redis Cluster is asked again that has sent us elsewhere, or to come back later: a slot that
-/// moves has half of its keys here and half there.
+/// Maximum number of retries after a Redis Cluster redirect or `TRYAGAIN`. The keys of a migrating slot are split
+/// between two servers.
 const AGAIN_MAX: u32 = 6;
-/// The pause before one is asked again who said "later" is no longer than this part of the time for the whole call: the
-/// library's own pauses are longer than all of it.
+/// The delay before a retry is at most the call timeout divided by this. The library's default delays exceed the whole
+/// timeout.
 const PAUSE_PART: u32 = 10;
 
-/// A connection that many may use at once.
+/// A connection that can be used concurrently.
 #[derive(Clone)]
 pub(super) struct Link {
-    /// Which one this is, counted from 1.
+    /// Sequence number of this connection, starting at 1.
     pub(super) number: u64,
-    /// Which server it leads to, or the first one of a cluster that has answered.
+    /// Address of the server or, in a Redis Cluster, of the first server that responded.
     pub(super) server: Arc<ConnectionAddr>,
     to: To,
 }
@@ -41,7 +41,7 @@ enum To {
     Cluster(ClusterConnection),
 }
 
-/// What a server is.
+/// The mode and role of a server.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Nature {
     of_cluster: bool,
@@ -50,8 +50,8 @@ struct Nature {
 }
 
 impl Link {
-    /// Connects to the first of these addresses that answers, or to the whole of a cluster if it is of one. A replica is
-    /// taken only where nobody else is there. `of_cluster`: one of them is known to be.
+    /// Connects to the first server that responds, or to its whole cluster if it belongs to one. Uses a replica only if
+    /// no other server is reachable. `of_cluster` is set if the servers are already known to be a cluster.
     pub(super) async fn open(
         address: &Address,
         number: u64,
@@ -90,7 +90,8 @@ impl Link {
         let mut connection = client.get_multiplexed_async_connection_with_config(&config).await?;
         let nature = Nature::of(&mut connection).await?;
         if nature.is_sentinel {
-            let what = "this is a Sentinel, which has no data: set REDIS_SENTINEL_MASTER to its name for the servers that it watches";
+            let what = "this server is a Sentinel and holds no data: set REDIS_SENTINEL_MASTER to the name of the master \
+             that it monitors";
             return Err((ErrorKind::InvalidClientConfig, what).into());
         }
         if !nature.of_cluster && !of_cluster {
@@ -108,8 +109,9 @@ impl Link {
         Ok((To::Cluster(connection), Nature { of_cluster: true, ..Nature::default() }))
     }
 
-    /// The servers that have keys; `None`: there is one only. They are named as the connection knows them, which is not
-    /// always how they call themselves: one that has met no other does not know its own address.
+    /// Returns the primaries of a cluster, or `None` for a standalone server. Uses the addresses known to the
+    /// connection rather than those that the servers report, because a server without peers does not know its own
+    /// address.
     pub(super) async fn masters(&mut self) -> RedisResult<Option<Vec<(String, u16)>>> {
         let To::Cluster(connection) = &mut self.to else { return Ok(None) };
         let all = RoutingInfo::MultiNode((MultipleNodeRoutingInfo::AllMasters, None));
@@ -122,7 +124,7 @@ impl Link {
         Ok(Some(masters.into_keys().filter_map(address).collect()))
     }
 
-    /// A command for one of them, whichever keys it names.
+    /// Sends a command to the given primary, regardless of its keys.
     pub(super) async fn ask(
         &mut self,
         master: Option<(String, u16)>,
@@ -138,15 +140,15 @@ impl Link {
         }
     }
 
-    /// Whether keys are spread over several servers.
+    /// Returns whether this is a Redis Cluster connection.
     pub(super) fn is_cluster(&self) -> bool {
         matches!(self.to, To::Cluster(_))
     }
 }
 
 impl Nature {
-    /// A user who may not ask for everything may say HELLO, and be told that much. Who knows neither is taken for a single
-    /// server, until he says that a key is elsewhere.
+    /// Detects the role with `INFO`, or with `HELLO` if the user may not run `INFO`. A server that supports neither is
+    /// treated as standalone until it redirects a key.
     async fn of(connection: &mut MultiplexedConnection) -> RedisResult<Self> {
         let info: RedisResult<String> = cmd("INFO").query_async(connection).await;
         match info {
@@ -159,7 +161,7 @@ impl Nature {
             Ok(told) => Ok(Self::of_hello(told)),
             Err(error) if Meaning::of(&error).gone => Err(error),
             Err(error) => {
-                let taken = "Redis doesn't say what it is: it is taken for a single server until it says otherwise";
+                let taken = "Redis did not report its mode; assuming a standalone server until it redirects a command";
                 seldom!(warn, error; %error, "{taken}");
                 Ok(Self::default())
             }

@@ -1,34 +1,34 @@
-//! What an error of a Redis comes to: for the command, and for the connection.
+//! Classifies Redis errors by their consequences for the command and for the connection.
 
 use redis::{ErrorKind, RedisError, ServerError};
 
-/// With these words a server says that it takes no writes now, whatever they are: its memory is full, its disk is, it
-/// is a replica, or it has too few of them; or the cluster has lost some of its keys.
+/// Error codes of a server that currently rejects all writes: its memory or disk is full, it is a replica, it has too
+/// few replicas, or the cluster is down.
 const TAKES_NO_WRITES: [&str; 6] =
     ["OOM", "MISCONF", "READONLY", "NOREPLICAS", "MASTERDOWN", "CLUSTERDOWN"];
-/// With these it says that another one has to be asked: it is a replica, or one of a cluster.
+/// Error codes that require using another server, because this one is a replica or part of a cluster.
 const ELSEWHERE: [&str; 5] = ["READONLY", "MASTERDOWN", "MOVED", "ASK", "CLUSTERDOWN"];
-/// Among those, what only servers of a cluster say.
+/// The subset of those codes that only cluster servers return.
 const OF_CLUSTER: [&str; 3] = ["MOVED", "ASK", "CLUSTERDOWN"];
-/// With these it says that it serves nobody yet, or not this client any more.
+/// Error codes of a server that is not ready yet or no longer accepts this client.
 const GONE: [&str; 3] = ["LOADING", "NOAUTH", "WRONGPASS"];
-/// The same of one that has no code for it: it says so and closes the connection.
+/// Message of a server at its client limit. It has no error code, and the server then closes the connection.
 const FULL: &str = "max number of clients reached";
-/// How a script is told that its user lacks a right.
+/// Start of the error message for a permission error inside a script.
 const FORBIDDEN_IN_SCRIPT: &str = "The user executing the script can't";
 
-/// See the module's text.
+/// Classification of a Redis error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Meaning {
-    /// The connection is of no use any more.
+    /// The connection is no longer usable.
     pub(super) gone: bool,
-    /// It is not the server that it was: there may be a better one at the same address.
+    /// The server's role has changed. Reconnecting to the same address may reach the right one.
     pub(super) elsewhere: bool,
-    /// It is one of a Redis Cluster.
+    /// The server is part of a Redis Cluster.
     pub(super) of_cluster: bool,
-    /// It refuses all writes.
+    /// The server rejects all writes.
     pub(super) takes_no_writes: bool,
-    /// Its user may not do that.
+    /// The user lacks permission for the command.
     pub(super) forbidden: bool,
 }
 
@@ -38,7 +38,7 @@ impl Meaning {
             return Self { gone: true, ..Self::default() };
         }
         let mut meaning = Self::default();
-        // That of a pipeline has a code for each command.
+        // A pipeline error has one code per command.
         for (_, error) in error.clone().into_server_errors().iter().flat_map(|errors| errors.iter())
         {
             let is = |codes: &[&str]| codes.iter().any(|code| says(error, code));
@@ -53,7 +53,7 @@ impl Meaning {
     }
 }
 
-/// Whether this is what the server said, rather than its silence.
+/// Returns whether the error is a reply from the server rather than a connection failure.
 pub(super) fn is_answer(error: &RedisError) -> bool {
     let said = matches!(
         error.kind(),
@@ -62,7 +62,8 @@ pub(super) fn is_answer(error: &RedisError) -> bool {
     said && !error.is_unrecoverable_error()
 }
 
-/// Servers before Redis 7 put what a command in a script was told into the middle of an error of their own.
+/// Returns whether the error has this code. Before Redis 7, an error raised inside a script is embedded in the text of
+/// an `ERR`.
 fn says(error: &ServerError, code: &str) -> bool {
     let within = || {
         let mut words = error.details().unwrap_or_default().split_whitespace();
@@ -82,7 +83,7 @@ mod tests {
     #[test]
     fn a_server_that_is_full_is_told_from_one_that_refuses_a_mistake() {
         assert!(said("OOM", "").takes_no_writes && said("MISCONF", "").takes_no_writes);
-        assert!(!said("OOM", "").elsewhere, "no other server has more memory");
+        assert!(!said("OOM", "").elsewhere, "reconnecting does not help a server that is out of memory");
         assert_eq!(said("WRONGTYPE", "READONLY is only a word"), Meaning::default());
         let in_script =
             "The user executing the script can't run this command or subcommand script: 4df0";

@@ -1,17 +1,17 @@
-//! The mirror (`room:*`, `matchmaking:*`, `player:connections:*`): a copy of what the cluster knows, for whoever looks
-//! from outside. The leader writes it, behind the log and beside all requests; nothing here reads it.
+//! The mirror (`room:*`, `matchmaking:*`, `player:connections:*`): a copy of the cluster's state in Redis for external
+//! readers. The leader writes it asynchronously, outside the request path. The server never reads state from it.
 //!
-//! There is no queue of changes. Effects name the things that changed ([`Marks`]); the writer takes all names,
-//! reads what these things are at one index, and writes that with the index as its fence (`scripts`). Everything is
-//! projected anew when a node begins to lead, when Redis was away, when `mirror:applied` is gone (`FLUSHALL`, an
-//! empty restart) and when names were lost, and at intervals, since keys may also vanish or come one by one. After
-//! each projection keys without a thing are removed.
+//! There is no queue of changes. Effects mark entities as dirty ([`Marks`]); the writer takes the dirty set, reads
+//! those entities at one log index, and writes them with that index as the fence (`scripts`). The whole state is
+//! projected again when a node becomes leader, after a Redis outage, when `mirror:applied` is missing (`FLUSHALL`, or a
+//! restart without data) and when marks were lost. It is also projected periodically, because individual keys may be
+//! deleted or added. Orphaned keys are removed after each full projection.
 //!
-//! Logins (`session:*`) are written the same way: each player's five newest, without the tokens themselves unless the
-//! operator wants them there (`signed`), until they expire. When one began is not in the log: it is what Redis was
-//! told first, and, if Redis has lost that, when its newest tokens were given.
+//! Logins (`session:*`) are mirrored the same way: each player's five newest, until they expire. The tokens themselves
+//! are included only if the operator enables that (`signed`). A login's start time is not in the Raft log: Redis keeps
+//! the first value written, and if that is lost, the issue time of the newest tokens is used.
 //!
-//! A battle's state is known where it is played: its home writes that field (`battles`).
+//! A battle's state exists only where the battle runs, so its coordinator writes that field (`battles`).
 
 mod battles;
 mod figures;
@@ -44,70 +44,70 @@ use self::writer::Writer;
 use super::{Operation, Redis, RedisError, keys};
 use crate::battle::host::BattleHost;
 
-/// How often it is looked whether this node leads, and whether `mirror:applied` is still there.
+/// Interval between checks that this node is the leader and that `mirror:applied` still exists.
 const LOOK: Duration = Duration::from_millis(250);
-/// Changes are gathered for so long.
+/// How long changes are batched.
 const GATHER: Duration = Duration::from_millis(20);
-/// Things whose state is read at once: entries are not applied meanwhile.
+/// Number of entities read at a time. Applying entries is blocked during a read.
 const READ: usize = 256;
-/// The first sweep behind a change of leaders: by then the former one's last writes have come.
+/// Delay before the first sweep after a leader change. By then the previous leader's last writes have arrived.
 const SOON: Duration = Duration::from_secs(10);
-/// Pause after which another cluster's mirror is looked at again.
+/// Delay before retrying after finding another cluster's mirror.
 const FOREIGN_PAUSE: Duration = Duration::from_secs(5);
-/// How long the start of a node waits for Redis to say whose mirror it has.
+/// How long startup waits for Redis in order to check which cluster owns the mirror.
 const START_PATIENCE: Duration = Duration::from_secs(1);
 
-/// What does not change while a node runs.
+/// Mirror settings, fixed for the lifetime of the process.
 pub struct MirrorSettings {
     /// This instance's name.
     pub instance: String,
-    /// Whether another cluster's mirror is overwritten.
+    /// Whether to overwrite another cluster's mirror.
     pub takeover: bool,
-    /// How often all keys are written again.
+    /// Interval between rewrites of all keys.
     pub sweep: Duration,
-    /// Whether logins are told with their tokens, and how those are made.
+    /// Signs the tokens to include in mirrored logins. `None` omits the tokens.
     pub signer: Option<Signer>,
 }
 
-/// Redis has the mirror of another cluster.
+/// Error returned when Redis contains another cluster's mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "Redis has the mirror of another cluster: give each cluster a REDIS_KEY_PREFIX of its own, or, if that cluster is \
-     gone for good, start with --mirror-takeover"
+    "Redis contains the mirror of another cluster: give each cluster its own REDIS_KEY_PREFIX or, if that cluster \
+     no longer exists, start with --mirror-takeover"
 )]
 pub struct ForeignMirror;
 
-/// Why writing ends.
+/// The reason why the writer stopped.
 #[derive(Debug)]
 enum Stop {
-    /// No answer, or an error.
+    /// A Redis call failed.
     Redis(RedisError),
-    /// What was written before may be gone.
+    /// Earlier writes may have been lost.
     Lost,
-    /// Another node leads.
+    /// Another node is the leader.
     Deposed,
-    /// A key is another cluster's.
+    /// The key belongs to another cluster.
     Foreign(String),
 }
 
-/// See the module's text.
+/// Writes the cluster's state to Redis.
 pub struct Mirror {
     redis: Redis,
     cluster: Cluster,
-    /// The cluster's id in hexadecimal digits.
+    /// The cluster ID in hexadecimal.
     id: String,
     marks: Arc<Marks>,
     settings: MirrorSettings,
     names: Names,
     figures: Figures,
-    /// Whether this node writes it.
+    /// Whether this node is the writer.
     writes: AtomicBool,
-    /// Since when changes wait that are being written.
+    /// Time of the oldest change in the batch that is being written.
     writing_since: Mutex<Option<Instant>>,
 }
 
 impl Mirror {
-    /// A mirror in this Redis. Another cluster's is refused, if Redis says in time that there is one.
+    /// Creates a mirror in this Redis. Fails if Redis responds in time and contains another cluster's mirror.
     pub async fn new(
         redis: Redis,
         cluster: Cluster,
@@ -136,18 +136,19 @@ impl Mirror {
         }))
     }
 
-    /// To be told of all effects.
+    /// Returns the dirty set, which must be notified of every effect.
     pub fn marks(&self) -> Arc<Marks> {
         Arc::clone(&self.marks)
     }
 
-    /// Begins to write, whenever this node leads; and the states of the battles whose home it is.
+    /// Starts the tasks that write the mirror while this node is the leader, and the states of the battles that it
+    /// coordinates.
     pub(crate) fn start(self: &Arc<Self>, delivered: watch::Receiver<u64>, host: Arc<BattleHost>) {
         tokio::spawn(Arc::clone(self).keep(delivered));
         tokio::spawn(battles::keep(Arc::clone(self), host));
     }
 
-    /// Whether this node writes it, and how far it is.
+    /// Returns whether this node is the writer, and the mirror's metrics.
     pub fn reading(&self) -> (bool, Reading) {
         let mut reading = self.figures.read();
         let writes = self.writes.load(Ordering::Relaxed);
@@ -161,7 +162,8 @@ impl Mirror {
         (writes, reading)
     }
 
-    /// How often this node has begun to write everything anew: what else is in Redis may be gone, too.
+    /// Returns the number of full projections that this node has started. An increase means that other data in Redis
+    /// may have been lost too.
     pub(super) fn projections(&self) -> u64 {
         self.figures.projections.load(Ordering::Relaxed)
     }
@@ -193,14 +195,14 @@ impl Mirror {
             self.writes.store(false, Ordering::Relaxed);
             match stop {
                 Stop::Lost => {
-                    seldom!(info, ""; "the mirror is not what was written: write it anew");
-                    // It may be lost again and again: one that is full forgets what it likes.
+                    seldom!(info, ""; "the mirror is out of sync; rewriting it");
+                    // This can happen repeatedly, because a full Redis may evict any key.
                     sleep(LOOK).await;
                 }
-                Stop::Deposed => debug!("another node writes the mirror"),
+                Stop::Deposed => debug!("another node is writing the mirror"),
                 Stop::Redis(error) => {
-                    debug!(%error, "the mirror could not be written");
-                    // One that refuses is there: it would be asked again at once.
+                    debug!(%error, "failed to write the mirror");
+                    // A server that rejects commands is still connected, so wait to avoid a tight retry loop.
                     if matches!(error, RedisError::Refused(_)) {
                         sleep(LOOK).await;
                     }
@@ -214,7 +216,7 @@ impl Mirror {
         }
     }
 
-    /// Writes everything, then what changes, until that ends.
+    /// Writes the whole state and then each change, until an error occurs or leadership is lost.
     async fn lead(
         &self,
         writer: &Writer<'_>,
@@ -252,18 +254,18 @@ impl Mirror {
         }
     }
 
-    /// Writes what has changed, and says how far the mirror is now.
+    /// Writes the dirty entities and advances the mirror's applied index.
     async fn write_marked(
         &self,
         writer: &Writer<'_>,
         delivered: &watch::Receiver<u64>,
     ) -> Result<(), Stop> {
-        // All that was delivered up to here has been marked.
+        // Every effect delivered up to this index has been marked.
         let index = *delivered.borrow();
         let waiting = self.marks.take();
         *self.writing_since.lock() = waiting.since;
         if waiting.missed {
-            debug!("changes of the mirror were lost");
+            debug!("changes to the mirror were lost");
             return Err(Stop::Lost);
         }
         self.write(writer, &waiting.things).await?;
@@ -295,7 +297,7 @@ impl Mirror {
     }
 }
 
-/// Whether Redis says now that it has another cluster's mirror.
+/// Returns whether Redis currently contains another cluster's mirror.
 async fn is_foreign(redis: &Redis, id: &str) -> bool {
     let mut presence = redis.watch();
     let there = presence.wait_for(|presence| presence.up);

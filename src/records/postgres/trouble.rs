@@ -1,10 +1,10 @@
-//! What goes wrong with a database, and what the caller is told: a refusal, "not now", or a failure.
+//! Classification of database errors. The caller gets a rejection, a temporary failure or an internal error.
 //!
-//! | | the caller | a start | the log |
+//! | Kind of error | Response | At startup | Logged |
 //! |---|---|---|---|
-//! | passes by itself | 503, may come again | waits | when it begins and ends |
-//! | its owner must mend it | 503 without a connection, else 500 | ends | what to do |
-//! | anything else is a fault of ours | 500 | ends | what was said |
+//! | transient | 503, can be retried | waits | when it starts and ends |
+//! | the operator must fix it | 503 if there is no connection, otherwise 500 | exits | with advice |
+//! | any other, which is a server bug | 500 | exits | with the error message |
 
 use std::error::Error as _;
 use std::io;
@@ -19,20 +19,20 @@ use tracing::{error, info, warn};
 use super::tls::TlsProblem;
 use crate::records::RecordsError;
 
-/// Why there is no answer.
+/// Error of a database operation.
 #[derive(Debug)]
 pub(crate) enum Trouble {
-    /// Decided: no.
+    /// The request was rejected.
     Refused(Rejection),
-    /// There is no connection.
+    /// Connecting failed.
     Connect(Error),
-    /// There is none that is encrypted as it should be.
+    /// The required TLS connection could not be established.
     Tls(TlsProblem),
-    /// The database's own error, or that of the connection, before anything was committed.
+    /// The database or the connection failed before anything was committed.
     Sql(Error),
-    /// The answer to a commit was lost.
+    /// The response to a commit was lost.
     Unsure(Error),
-    /// It took too long.
+    /// The operation timed out.
     Late,
 }
 
@@ -48,23 +48,23 @@ impl From<Error> for Trouble {
     }
 }
 
-/// Who can do something about it.
+/// Classification of an error by how it can be resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Nature {
     Passing,
-    /// The database's owner, to whom this helps.
+    /// The operator must act. Holds the advice for them.
     Owner(&'static str),
     Ours,
 }
 
 impl Trouble {
-    /// A commit that was refused has not happened; one whose answer got lost may have.
+    /// Classifies a failed commit: a rejected one had no effect, but one whose response was lost may have succeeded.
     pub(crate) fn of_commit(error: Error) -> Self {
         let is_refused = error.code().is_some_and(|code| !is_about_connection(code.code()));
         if is_refused { Self::Sql(error) } else { Self::Unsure(error) }
     }
 
-    /// Whether waiting may help.
+    /// Returns whether a later retry may succeed.
     pub(crate) fn is_passing(&self) -> bool {
         self.nature() == Nature::Passing
     }
@@ -92,7 +92,7 @@ impl Trouble {
         }
     }
 
-    /// Whether nothing has happened, or the same again does no harm, and another try may go well at once.
+    /// Returns whether an immediate retry is safe and may succeed.
     pub(crate) fn is_worth_another_try(&self) -> bool {
         match self {
             Self::Unsure(_) => true,
@@ -104,7 +104,7 @@ impl Trouble {
         }
     }
 
-    /// Whether the connection is to blame, and others that lead to the same server are no better.
+    /// Returns whether the connection failed, so that other connections to the same server are suspect too.
     pub(crate) fn is_of_connection(&self) -> bool {
         let (Self::Sql(error) | Self::Unsure(error)) = self else { return false };
         match error.code() {
@@ -113,12 +113,12 @@ impl Trouble {
         }
     }
 
-    /// Whether the user lacks a right.
+    /// Returns whether the database user lacks a privilege.
     pub(crate) fn is_of_rights(&self) -> bool {
         matches!(self, Self::Sql(error) if error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE))
     }
 
-    /// What to do, if its owner must do something.
+    /// Returns advice if the operator must act.
     pub(crate) fn advice(&self) -> Option<&'static str> {
         match self.nature() {
             Nature::Owner(advice) => Some(advice),
@@ -126,11 +126,11 @@ impl Trouble {
         }
     }
 
-    /// What has happened, without the values in it: details of the database name them.
+    /// Describes the error. Omits the database's detail text, which contains row values.
     pub(crate) fn told(&self) -> String {
         match self {
             Self::Refused(rejection) => rejection.to_string(),
-            Self::Late => "no answer in time".into(),
+            Self::Late => "timed out".into(),
             Self::Tls(problem) => problem.to_string(),
             Self::Connect(error) | Self::Sql(error) | Self::Unsure(error) => told(error),
         }
@@ -152,77 +152,79 @@ fn told(error: &Error) -> String {
 fn nature_of_tls(problem: &TlsProblem) -> Nature {
     match problem.is_passing {
         true => Nature::Passing,
-        false => Nature::Owner("check sslmode and the files of certificates in DATABASE_URL"),
+        false => Nature::Owner("check sslmode and the certificate files in DATABASE_URL"),
     }
 }
 
-/// Whether a server says so that is going, coming, or no longer the one that takes writes: the connection is
-/// lost, or of no use.
+/// Returns whether this SQLSTATE means that the connection is lost or useless: the server is shutting down, starting up
+/// or no longer accepts writes.
 fn is_about_connection(code: &str) -> bool {
     code.starts_with("08")
         || ["25006", "25P03", "25P04", "57P01", "57P02", "57P03", "57P05"].contains(&code)
 }
 
-/// By SQLSTATE, and by the words of poolers, who have few codes.
+/// Classifies an error by SQLSTATE and, for poolers, which use few codes, by message.
 fn nature(code: &str, message: &str, is_connecting: bool) -> Nature {
     let says = |words: &[&str]| words.iter().any(|word| message.contains(word));
     let class = code.get(..2).unwrap_or_default();
     match (class, code) {
-        // PgBouncer says nearly everything by this one.
+        // PgBouncer uses this code for nearly every error.
         (_, "08P01") if says(&["startup parameter", "startup option"]) => Nature::Owner(
-            "leave `options` out of DATABASE_URL and PGOPTIONS, or set `ignore_startup_parameters = options` \
-             in PgBouncer's settings",
+            "remove `options` from DATABASE_URL and PGOPTIONS, or set `ignore_startup_parameters = options` in \
+             PgBouncer's settings",
         ),
         (_, "08P01") if says(&["no such database"]) => Nature::Owner(NO_DATABASE),
         (_, "08P01") if says(&["no such user", "authentication failed"]) => Nature::Owner(NO_USER),
         (_, "28P01") => Nature::Owner(NO_USER),
         ("28", _) => Nature::Owner(
-            "the server lets nobody in like this: check user and sslmode in DATABASE_URL, and the server's \
-             pg_hba.conf",
+            "the server does not allow this connection: check the user and sslmode in DATABASE_URL, and the \
+             server's pg_hba.conf",
         ),
         (_, "3D000" | "57P04") => Nature::Owner(NO_DATABASE),
         (_, "42501") => Nature::Owner(
-            "the user of DATABASE_URL lacks a right: it must read and write all tables of the game and of the \
-             schema serverv2",
+            "the user in DATABASE_URL lacks access rights: it must be able to read and write all game tables and \
+             all tables in the schema serverv2",
         ),
         (_, "3F000" | "42P01" | "42703" | "42883") => Nature::Owner(
-            "something of the game's tables is gone: put it back, or let the search_path lead to it",
+            "part of the game's schema is missing: restore it, or add its location to the search_path",
         ),
         (_, "22P05") => Nature::Owner(
-            "the database can't hold all letters: make one with the encoding UTF8, and name it in DATABASE_URL",
+            "the database cannot store all Unicode characters: create one with the encoding UTF8 and set it in \
+             DATABASE_URL",
         ),
-        // Supabase's pooler has one code for everything, too, and puts its own in front of its words.
+        // Supabase's pooler also uses one SQLSTATE for everything, and prefixes the message with its own code.
         (_, "XX000") if says(&["Tenant or user not found", "ENOTFOUND"]) => Nature::Owner(
-            "Supabase's pooler knows no such project: take host and user, `postgres.PROJECT`, from its page",
+            "Supabase's pooler does not recognise this project: copy the host and the user, `postgres.PROJECT`, \
+             from the project's page",
         ),
         (_, "XX000") if is_connecting || message.starts_with("(E") => Nature::Passing,
         (_, "XX000") if says(&["max clients", "concurrently updated"]) => Nature::Passing,
-        // No connection, a transaction that lost against another, no resources, somebody intervened, no disk;
-        // a standby takes no writes until it is promoted, we were too slow, somebody else has it.
+        // Classes: connection error, transaction conflict, insufficient resources, operator intervention, system error.
+        // Codes: read-only standby, two transaction timeouts, lock not available, object in use.
         ("08" | "40" | "53" | "57" | "58", _)
         | (_, "25006" | "25P03" | "25P04" | "55P03" | "55006") => Nature::Passing,
         _ => Nature::Ours,
     }
 }
 
-const NO_DATABASE: &str = "there is no such database: make it, or name another one in DATABASE_URL";
-const NO_USER: &str = "check user and password in DATABASE_URL";
+const NO_DATABASE: &str = "the database does not exist: create it, or set another one in DATABASE_URL";
+const NO_USER: &str = "check the user and password in DATABASE_URL";
 
-/// Whether a server has let us in that takes no writes.
+/// Returns whether connecting failed because the server is read-only.
 pub(crate) fn is_read_only(error: &Error) -> bool {
     let source = error.source().and_then(|source| source.downcast_ref::<io::Error>());
-    // The driver's own; one of the system has a number.
+    // The driver creates this error itself; an OS error would have an error number.
     source.is_some_and(|source| {
         source.kind() == io::ErrorKind::PermissionDenied && source.raw_os_error().is_none()
     })
 }
 
-/// Whether a row is there already that this one would be like.
+/// Returns whether the error is a unique constraint violation.
 pub(crate) fn is_taken(trouble: &Trouble) -> bool {
     matches!(trouble, Trouble::Sql(error) if error.code() == Some(&SqlState::UNIQUE_VIOLATION))
 }
 
-/// Whether the database answered lately: what changes is logged, not each request that suffers.
+/// Tracks whether the database is reachable. Logs changes of state instead of every failed request.
 #[derive(Default)]
 pub(crate) struct Reach {
     lost: AtomicBool,
@@ -231,7 +233,7 @@ pub(crate) struct Reach {
 }
 
 impl Reach {
-    /// What the caller is told.
+    /// Records the outcome of a query and converts it to the caller's result.
     pub(crate) fn judge<T>(&self, outcome: Result<T, Trouble>) -> Result<T, RecordsError> {
         let trouble = match outcome {
             Ok(value) => {
@@ -248,14 +250,14 @@ impl Reach {
         if trouble.is_passing() {
             self.lost.store(true, Ordering::Relaxed);
             if let Some(times) = self.away.met(&why) {
-                warn!(why, times, "the database does not answer");
+                warn!(why, times, "the database is not responding");
             }
             return Err(RecordsError::NoDatabase);
         }
         if let Some(times) = self.refusing.met(&why) {
             let advice =
-                trouble.advice().unwrap_or("this is a fault of the server: please report it");
-            error!(error = why, advice, times, "the database refuses what should be possible");
+                trouble.advice().unwrap_or("this is a bug in the server: please report it");
+            error!(error = why, advice, times, "the database rejected a valid request");
         }
         match trouble {
             Trouble::Connect(_) | Trouble::Tls(_) => {
@@ -266,7 +268,7 @@ impl Reach {
         }
     }
 
-    /// Whether the last question got no answer.
+    /// Returns whether the last query got no response.
     pub(crate) fn is_away(&self) -> bool {
         self.lost.load(Ordering::Relaxed)
     }
@@ -274,7 +276,7 @@ impl Reach {
     fn is_there(&self) {
         self.lost.store(false, Ordering::Relaxed);
         if self.away.over() {
-            info!("the database answers again");
+            info!("the database is responding again");
         }
     }
 }
@@ -304,11 +306,11 @@ mod tests {
         let owners = [
             ("28P01", "password authentication failed for user \"ann\"", "password"),
             ("28000", "no pg_hba.conf entry for host", "pg_hba.conf"),
-            ("3D000", "database \"game\" does not exist", "make it"),
+            ("3D000", "database \"game\" does not exist", "create it"),
             ("42501", "permission denied for table players", "right"),
             ("42P01", "relation \"players\" does not exist", "search_path"),
             ("08P01", "unsupported startup parameter: options", "ignore_startup_parameters"),
-            ("08P01", "no such database: game", "make it"),
+            ("08P01", "no such database: game", "create it"),
             ("22P05", "character has no equivalent in encoding \"LATIN1\"", "UTF8"),
             ("XX000", "Tenant or user not found", "postgres.PROJECT"),
         ];

@@ -1,11 +1,10 @@
-//! Values of statements, each with the type that the statement takes it for: nobody needs to ask the
-//! database for it first.
+//! Statement parameters with explicit SQL types, which saves a round trip to infer them.
 
 use std::borrow::Cow;
 
 use tokio_postgres::types::{ToSql, Type};
 
-/// See the module's text.
+/// A statement parameter with its SQL type.
 #[derive(Clone, Debug)]
 pub(crate) enum Value<'a> {
     Text(Option<Cow<'a, str>>),
@@ -19,7 +18,7 @@ pub(crate) enum Value<'a> {
 }
 
 impl Value<'_> {
-    /// As the driver takes it.
+    /// Returns the value and its type in the form that the driver expects.
     pub(crate) fn typed(&self) -> (&(dyn ToSql + Sync), Type) {
         match self {
             Self::Text(text) => (text, Type::TEXT),

@@ -1,5 +1,6 @@
-//! `battleState` of a room: what an observer sees, without hidden information, as it was at the last turn's end. It is
-//! known where the battle is played; its home writes it, best effort: what fails is written with the next turn.
+//! Writes a room's `battleState`: the observer's view at the end of the last turn, without hidden information. The
+//! state exists only where the battle runs, so the coordinator writes it. This is best effort: a failed write is made
+//! up for at the next turn.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,26 +20,26 @@ use crate::battle::host::BattleHost;
 use crate::battle::view::{Status, View};
 use crate::redis::{Operation, keys};
 
-/// How often it is looked which battles went on.
+/// Interval between checks for battles that have advanced.
 const PERIOD: Duration = Duration::from_millis(100);
-/// How often it is looked whether the mirror was written anew: then all states are, too.
+/// Interval between checks for a new full projection of the mirror, after which all states are rewritten.
 const LOOK: Duration = Duration::from_secs(1);
-/// How long a worker may take to look at a battle.
+/// Timeout for a worker to produce a battle's view.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Battles asked for at once.
+/// Number of battles written concurrently.
 const AT_ONCE: usize = 16;
 
-/// What a state is known by: it is written when this has changed.
+/// Version of a battle's state: its turn, and whether it has ended. The state is written when this changes.
 type Moment = (u32, bool);
 
-/// A state to write.
+/// A battle state to be written.
 struct State {
     moment: Moment,
     input: u32,
     text: String,
 }
 
-/// Writes until the node ends.
+/// Writes battle states until the node shuts down.
 pub(super) async fn keep(mirror: Arc<Mirror>, host: Arc<BattleHost>) {
     let mut written: BTreeMap<RoomId, Moment> = BTreeMap::new();
     let mut waiting: BTreeSet<RoomId> = BTreeSet::new();
@@ -79,13 +80,13 @@ pub(super) async fn keep(mirror: Arc<Mirror>, host: Arc<BattleHost>) {
     }
 }
 
-/// What became of a state.
+/// Outcome of writing a battle state.
 enum Told {
-    /// It is written.
+    /// The state was written.
     Written(Moment),
     /// There is nothing to write.
     Nothing,
-    /// The room is not in the mirror yet.
+    /// The room is not in the mirror yet; retry.
     Again,
 }
 
@@ -99,13 +100,14 @@ async fn write(mirror: &Mirror, host: &BattleHost, room: RoomId, before: Option<
         Ok(Verdict::Lost) => Told::Again,
         Ok(Verdict::Deposed | Verdict::Foreign) => Told::Nothing,
         Err(error) => {
-            debug!(room.id = %room, %error, "a battle's state was not written");
+            debug!(room.id = %room, %error, "failed to write a battle's state");
             Told::Nothing
         }
     }
 }
 
-/// The state of a battle that began, if it is at another turn than before; made by its worker.
+/// Fetches a battle's state from its worker. Returns `None` if the battle has not started or is still at version
+/// `before`.
 async fn look(host: &BattleHost, room: RoomId, before: Option<Moment>) -> Option<State> {
     let (sender, looked) = oneshot::channel();
     host.visit(room, move |replica| {
@@ -122,7 +124,7 @@ async fn look(host: &BattleHost, room: RoomId, before: Option<Moment>) -> Option
             let text = serde_json::to_string(&view).ok()?;
             Some(State { moment, input: replica.last_input(), text })
         });
-        // Whoever asked may have gone.
+        // The receiver may have been dropped.
         let _ = sender.send(state);
     });
     timeout(PATIENCE, looked).await.ok()?.ok()?

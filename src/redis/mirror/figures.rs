@@ -1,42 +1,42 @@
-//! How far the mirror is.
+//! Metrics for the mirror's progress.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Counted by whoever writes.
+/// Counters updated by the writer.
 #[derive(Debug, Default)]
 pub(super) struct Figures {
-    /// Index of the state that the mirror is of, or of a later one.
+    /// Log index that the mirror reflects, at least.
     pub(super) applied: AtomicU64,
-    /// Scripts that have written.
+    /// Number of scripts that wrote a key.
     pub(super) written: AtomicU64,
-    /// Keys removed.
+    /// Number of keys removed.
     pub(super) removed: AtomicU64,
-    /// Scripts that have not, since somebody else has written something newer.
+    /// Number of writes rejected because Redis held newer data.
     pub(super) refused: AtomicU64,
-    /// Projections of everything.
+    /// Number of full projections.
     pub(super) projections: AtomicU64,
-    /// Keys without a thing that were removed.
+    /// Number of orphaned keys removed.
     pub(super) orphans: AtomicU64,
 }
 
-/// All of them at a moment.
+/// A snapshot of the mirror's metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Reading {
-    /// Index of the state that the mirror is of.
+    /// Log index that the mirror reflects.
     pub applied: u64,
-    /// Entries that this node has applied and the mirror has not; 0 where another node writes it.
+    /// Number of entries that this node has applied but not yet mirrored. 0 if another node is the writer.
     pub lag_entries: u64,
-    /// Milliseconds since the oldest change that is not in the mirror.
+    /// Age in milliseconds of the oldest change that has not been mirrored.
     pub lag_ms: u64,
-    /// Keys written.
+    /// Number of keys written.
     pub written: u64,
-    /// Keys removed.
+    /// Number of keys removed.
     pub removed: u64,
-    /// Writes refused, since a newer one was there.
+    /// Number of writes rejected because Redis held newer data.
     pub refused: u64,
-    /// Projections of everything.
+    /// Number of full projections.
     pub projections: u64,
-    /// Keys of nothing that were removed.
+    /// Number of orphaned keys removed.
     pub orphans: u64,
 }
 

@@ -1,5 +1,5 @@
-//! What has changed since the mirror was written: names of things, not what became of them. Whoever writes reads
-//! the state as it is then, so a thing that changes often is written once.
+//! The set of entities that have changed since the mirror was last written. It holds only their IDs; the writer reads
+//! their current state, so an entity that changes often is written once.
 
 use std::collections::BTreeSet;
 use std::time::Instant;
@@ -8,50 +8,50 @@ use parking_lot::Mutex;
 use serverv2_machine::{Effect, FamilyId, PlayerId, RoomId};
 use tokio::sync::Notify;
 
-/// Things that may wait to be written; one more, and all are written anew.
+/// Maximum size of the dirty set. An overflow causes a full projection.
 const THINGS_MAX: usize = 65_536;
 
-/// Something that has keys of its own.
+/// An entity that has its own keys in the mirror.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Thing {
     /// A room.
     Room(RoomId),
-    /// The connections of those who sit in a room.
+    /// The connections of the players seated in a room.
     Seats(RoomId),
     /// A player's connection.
     Player(PlayerId),
-    /// A player's place in the queue.
+    /// A player's ticket in the queue.
     Ticket(PlayerId),
     /// A player's logins.
     Logins(PlayerId),
-    /// The same of a player who may have none and had none before.
+    /// A player's logins, skipped if there are none, in which case there were none before either.
     LoginsIfAny(PlayerId),
-    /// A login that may be over.
+    /// A login that may have ended.
     Login(PlayerId, FamilyId),
 }
 
-/// What waits.
+/// The changes that are waiting to be written.
 #[derive(Default)]
 pub(super) struct Waiting {
     pub(super) things: BTreeSet<Thing>,
-    /// Something has changed that is not among them.
+    /// Whether a change was lost and is not in the set.
     pub(super) missed: bool,
-    /// Since when the first of them waits.
+    /// Time of the oldest change.
     pub(super) since: Option<Instant>,
 }
 
-/// See the module's text.
+/// Tracks the entities that must be written to the mirror.
 #[derive(Default)]
 pub struct Marks {
-    /// `None` while nobody writes. A lock, held for a few insertions.
+    /// `None` while this node is not the writer. The lock is held only for a few insertions.
     waiting: Mutex<Option<Waiting>>,
-    /// Battles that went on, for the node that is their home; bounded like things.
+    /// Battles that have advanced, for their coordinator to write. Has the same size limit as the dirty set.
     battles: Mutex<BTreeSet<RoomId>>,
     marked: Notify,
 }
 
 impl Marks {
-    /// An effect was delivered.
+    /// Marks the entities that a delivered effect changed.
     pub(crate) fn effect(&self, effect: &Effect) {
         let (first, second) = things(effect);
         if let Effect::InputAppended { room, .. } | Effect::BattleEnded { room, .. } = effect {
@@ -63,7 +63,7 @@ impl Marks {
         self.mark(first.into_iter().chain(second));
     }
 
-    /// A player was given tokens.
+    /// Marks the logins of a player who was issued tokens.
     pub(crate) fn login(&self, player: PlayerId) {
         self.mark(std::iter::once(Thing::Logins(player)));
     }
@@ -82,7 +82,7 @@ impl Marks {
         }
     }
 
-    /// Effects were left out.
+    /// Records that effects were skipped.
     pub(crate) fn skipped(&self) {
         if let Some(waiting) = self.waiting.lock().as_mut() {
             waiting.missed = true;
@@ -90,38 +90,38 @@ impl Marks {
         }
     }
 
-    /// From here on things wait.
+    /// Starts tracking changes.
     pub(super) fn begin(&self) {
         *self.waiting.lock() = Some(Waiting::default());
     }
 
-    /// Nothing waits any more.
+    /// Stops tracking changes and discards the pending ones.
     pub(super) fn end(&self) {
         *self.waiting.lock() = None;
     }
 
-    /// Takes all that waits.
+    /// Takes all pending changes.
     pub(super) fn take(&self) -> Waiting {
         self.waiting.lock().as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    /// Takes the battles that went on.
+    /// Takes the battles that have advanced.
     pub(super) fn take_battles(&self) -> BTreeSet<RoomId> {
         std::mem::take(&mut *self.battles.lock())
     }
 
-    /// How many wait, and since when the first does.
+    /// Returns the time of the oldest pending change.
     pub(super) fn since(&self) -> Option<Instant> {
         self.waiting.lock().as_ref().and_then(|waiting| waiting.since)
     }
 
-    /// Returns when something waits.
+    /// Waits until an entity is marked.
     pub(super) async fn marked(&self) {
         self.marked.notified().await;
     }
 }
 
-/// What an effect changes.
+/// Returns the entities that an effect changes.
 fn things(effect: &Effect) -> (Option<Thing>, Option<Thing>) {
     match effect {
         Effect::SessionOpened { session, .. }

@@ -1,5 +1,5 @@
-//! What the mirror says of a thing: a function of the state alone, so that two leaders say the same of the
-//! same index.
+//! Projects an entity to its mirror keys. The result depends only on the state machine, so two leaders produce the same
+//! result at the same index.
 
 use serde_json::json;
 use serverv2_machine::{
@@ -9,38 +9,38 @@ use serverv2_machine::{
 use super::marks::Thing;
 use crate::redis::keys;
 
-/// Logins of one player that others see (contract 1.8).
+/// Maximum number of logins mirrored per player (contract 1.8).
 const LOGINS_MAX: usize = 5;
 
-/// What is to be there.
+/// The desired state of a key in Redis.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Wanted {
-    /// A hash with these fields, for so many milliseconds.
+    /// A hash with these fields and an optional time to live in milliseconds.
     Hash { key: String, fields: Vec<(&'static str, String)>, life_ms: Option<u64> },
-    /// Nothing.
+    /// The key must not exist.
     Nothing { key: String },
     /// One of a player's logins.
     Login(ToldLogin),
-    /// This player in the queue's set, or not.
+    /// Whether this player is a member of the queue set.
     Queued { player: PlayerId, there: bool },
 }
 
-/// A hash of a login, for so many milliseconds. When it was first told of stays with it.
+/// A login's hash and its time to live in milliseconds. The creation time that was first written is preserved.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ToldLogin {
     pub(super) key: String,
     pub(super) player: PlayerId,
-    /// Its name.
+    /// The login's ID.
     pub(super) session: String,
-    /// What it has instead of its tokens.
+    /// The IDs and times of its tokens.
     pub(super) pair: TokenPair,
-    /// When its tokens were given: if it was told of never before, it began then.
+    /// Issue time of its tokens. Used as the creation time if the login is not yet in Redis.
     pub(super) given_ms: u64,
     pub(super) fields: Vec<(&'static str, String)>,
     pub(super) life_ms: u64,
 }
 
-/// How instances are called.
+/// The key prefix and instance names used in the mirror.
 pub(super) struct Names {
     pub(super) prefix: String,
     pub(super) me: NodeId,
@@ -48,13 +48,13 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// Other nodes' names are known by their ids alone.
+    /// Returns a node's instance name. Other nodes' names are unknown, so they are derived from the node ID.
     fn instance(&self, node: NodeId) -> String {
         if node == self.me { self.instance.clone() } else { format!("node-{}", node.0) }
     }
 }
 
-/// What the mirror should say of this thing.
+/// Appends the desired state of this entity's keys to `wanted`.
 pub(super) fn project(machine: &Machine, names: &Names, thing: Thing, wanted: &mut Vec<Wanted>) {
     match thing {
         Thing::Room(id) => wanted.push(room(machine, names, id)),
@@ -65,7 +65,7 @@ pub(super) fn project(machine: &Machine, names: &Names, thing: Thing, wanted: &m
             wanted.extend(players.map(|id| player(machine, names, id)));
         }
         Thing::Ticket(id) => ticket(machine, names, id, wanted),
-        // Most players have none, and then there is nothing to remove either.
+        // Most players have no logins, and then there is nothing to remove either.
         Thing::LoginsIfAny(id) if shown(machine, id).next().is_none() => {}
         Thing::Logins(id) | Thing::LoginsIfAny(id) => logins(machine, names, id, wanted),
         Thing::Login(id, family) => {
@@ -108,14 +108,14 @@ fn room(machine: &Machine, names: &Names, id: RoomId) -> Wanted {
     Wanted::Hash { key, fields, life_ms: None }
 }
 
-/// Ready comes first in every battle, so this looks at a handful of inputs.
+/// Ready inputs come first in every battle, so this reads only a few inputs.
 fn has_started(room: &RoomView<'_>) -> bool {
     Seat::BOTH.iter().all(|seat| {
         room.inputs.iter().any(|input| matches!(&input.input, Input::Ready(s) if s == seat))
     })
 }
 
-/// The newest of a player's connections, or the loss that a battle waits for.
+/// Projects a player's newest connection, or their disconnection if a battle is waiting for them.
 fn player(machine: &Machine, names: &Names, id: PlayerId) -> Wanted {
     let key = keys::connection(&names.prefix, &id);
     let newest = machine.sessions_of(id).max_by_key(|(_, session)| session.opened);
@@ -144,7 +144,7 @@ fn player(machine: &Machine, names: &Names, id: PlayerId) -> Wanted {
     Wanted::Hash { key, fields, life_ms: None }
 }
 
-/// The first of a player's tickets; suspended ones count, as they do in the queue's size.
+/// Projects a player's oldest ticket. Suspended tickets are included, as they are in the queue size.
 fn ticket(machine: &Machine, names: &Names, id: PlayerId, wanted: &mut Vec<Wanted>) {
     let key = keys::queued(&names.prefix, &id);
     let first = machine.tickets_of(id).min_by_key(|ticket| ticket.at);
@@ -159,12 +159,12 @@ fn ticket(machine: &Machine, names: &Names, id: PlayerId, wanted: &mut Vec<Wante
     wanted.push(Wanted::Hash { key, fields, life_ms: None });
 }
 
-/// The logins that others see: a player's newest.
+/// Returns the logins that are mirrored: the player's newest.
 pub(super) fn shown(machine: &Machine, id: PlayerId) -> impl Iterator<Item = Login> {
     machine.logins_of(id).take(LOGINS_MAX)
 }
 
-/// A player's logins.
+/// Projects a player's logins.
 fn logins(machine: &Machine, names: &Names, id: PlayerId, wanted: &mut Vec<Wanted>) {
     let newest_key = keys::newest_login(&names.prefix, &id);
     let newest = machine.logins_of(id).next();
@@ -176,7 +176,7 @@ fn logins(machine: &Machine, names: &Names, id: PlayerId, wanted: &mut Vec<Wante
         let key = keys::login(&names.prefix, &id, &login.family);
         wanted.push(told_login(machine, names, key, id, &login));
     }
-    // A login more has pushed one out.
+    // Remove the login that a new one has displaced.
     wanted.extend(
         machine
             .logins_of(id)
@@ -185,7 +185,7 @@ fn logins(machine: &Machine, names: &Names, id: PlayerId, wanted: &mut Vec<Wante
     );
 }
 
-/// `instanceId` is where the player's newest connection is, as in `player:connections`.
+/// Projects one login. `instanceId` is the node of the player's newest connection, as in `player:connections`.
 fn told_login(
     machine: &Machine,
     names: &Names,
