@@ -1,8 +1,8 @@
-//! What goes wrong with this program itself. It is never a verdict on the server.
+//! Errors of the chaos tool itself, as opposed to failures of the server under test.
 
 use std::fmt;
 
-/// Something of the surroundings failed: no verdict can be given.
+/// A failure in the test environment, which leaves the run without a verdict.
 #[derive(Debug, thiserror::Error)]
 #[error("{doing}: {reason}")]
 pub(crate) struct Broken {
@@ -16,9 +16,9 @@ impl Broken {
     }
 }
 
-/// Says what was being done when something failed.
+/// Adds context to an error.
 pub(crate) trait Doing<T> {
-    /// What it was.
+    /// Converts the error to a [`Broken`] that names the failed operation.
     fn doing(self, what: &str) -> Result<T, Broken>;
 }
 

@@ -1,9 +1,8 @@
-//! The bytes of what openraft stores: entries, votes, positions, what is said about a snapshot.
+//! Storage encoding of openraft's data: entries, votes, log ids and snapshot metadata.
 //!
-//! openraft's types change between its versions, so none of them is written as it is: they are taken
-//! apart here into types that never change. Every value starts with one format byte. A batch is
-//! written by the machine's own codec behind a small head, so its bytes are those that the machine
-//! keeps golden files of.
+//! openraft's types change between its versions, so they are converted to stable types of our own before they are
+//! written. Every value starts with a format byte. A batch is a small header followed by the state machine's own
+//! encoding, so the state machine's golden files cover its bytes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,10 +19,10 @@ use super::versions;
 use super::{Batch, LogEntry, LogId, Member, Membership, SnapshotMeta, StoredMembership, Vote};
 
 const FORMAT: u8 = 1;
-/// Memory that decoding a head may take; a membership is the largest.
+/// Memory limit for decoding a header. A membership is the largest.
 const DECODE_BYTES_MAX: usize = 1024 * 1024;
 
-/// An entry as the log store sees it.
+/// A Raft log entry, wrapped for the log store.
 #[derive(Clone)]
 pub(crate) struct LogRecord(pub(crate) LogEntry);
 
@@ -56,7 +55,7 @@ struct StoredHead {
 #[derive(Serialize, Deserialize)]
 enum StoredPayload {
     Blank,
-    /// The machine's bytes follow.
+    /// The state machine's encoding of the entry follows the header.
     Batch,
     Membership(StoredMembers),
 }
@@ -182,7 +181,7 @@ impl TryFrom<StoredMembers> for Membership {
     type Error = String;
 
     fn try_from(stored: StoredMembers) -> Result<Self, String> {
-        // openraft knows the empty membership of a node that nobody has initialized.
+        // openraft uses an empty membership for an uninitialised node.
         if stored.configs.is_empty() && stored.nodes.is_empty() {
             return Ok(Self::default());
         }
@@ -193,18 +192,18 @@ impl TryFrom<StoredMembers> for Membership {
 pub(crate) fn encode(value: &impl Serialize) -> Vec<u8> {
     let mut bytes = vec![FORMAT];
     bincode::serde::encode_into_std_write(value, &mut bytes, bincode::config::standard())
-        .expect("plain structs encode, and a vector takes everything");
+        .expect("encoding a plain struct into a Vec cannot fail");
     bytes
 }
 
 pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     let (value, rest) = decode_head(bytes)?;
-    if rest.is_empty() { Ok(value) } else { Err(format!("{} bytes are left over", rest.len())) }
+    if rest.is_empty() { Ok(value) } else { Err(format!("{} trailing bytes", rest.len())) }
 }
 
 pub(crate) fn decode_head<T: DeserializeOwned>(bytes: &[u8]) -> Result<(T, &[u8]), String> {
     let Some((&FORMAT, bytes)) = bytes.split_first() else {
-        return Err("the format is not known here".into());
+        return Err("unknown format".into());
     };
     let config = bincode::config::standard().with_limit::<DECODE_BYTES_MAX>();
     let (value, read) =

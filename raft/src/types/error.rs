@@ -1,4 +1,4 @@
-//! Errors that answer the caller's two questions: did it happen, and may I try again?
+//! Error types. They indicate whether the operation took effect and whether it can be retried.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -6,90 +6,89 @@ use std::net::SocketAddr;
 use serverv2_machine::{PackRef, Rejection};
 use serverv2_storage::StorageError;
 
-/// Why there is no success to a proposal.
+/// Error of a proposal.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// The machine refused: it did not happen, and asking again means asking anew.
+    /// The state machine rejected the command, which had no effect. A retry must use a new request.
     #[error(transparent)]
     Rejected(#[from] Rejection),
-    /// It was never proposed: the queue was full, or no leader came in time. Try again.
+    /// Not proposed: the queue was full, or no leader was found in time. Safe to retry.
     #[error("the server is busy, try again")]
     Busy,
-    /// It can never be proposed.
+    /// The command is too large to ever be proposed.
     #[error("the request is too large")]
     TooLarge,
-    /// No answer within the deadline: it may have happened. The same request id may be submitted
-    /// again without doing it twice.
-    #[error("no answer in time: it may have happened")]
+    /// Timed out with an unknown outcome. Resubmitting the same request id is safe: it is applied at most once.
+    #[error("timed out: the request may or may not have been applied")]
     Unknown,
-    /// This node is stopping; it did not happen, and it can't happen here any more.
+    /// This node is shutting down. The command had no effect and cannot be retried on this node.
     #[error("the server is stopping")]
     Stopped,
 }
 
-/// Why a node can't start. None of these goes away by itself, except a folder in use and a time-out.
+/// Error of starting a node. All causes are permanent, except a directory that is in use and a timeout.
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    /// The data folder is in use, foreign, newer, or damaged.
+    /// The data directory is in use, belongs to another node or program, has a newer format, or is corrupt.
     #[error("{error}; {}", error.advice())]
     Storage {
-        /// What is wrong with it.
+        /// The cause.
         #[from]
         error: StorageError,
     },
     /// A setting is out of range.
     #[error("{0}")]
     Setting(String),
-    /// The system gives no threads.
+    /// The operating system could not create threads.
     #[error("cannot start threads: {0}; raise the limits of this user or container (`ulimit -u`)")]
     Threads(std::io::Error),
-    /// Peers can't be listened to.
+    /// Binding the peer listener failed.
     #[error(
-        "cannot listen for peers on {0}: {1}; stop who listens there, or set PEER_BIND, and PEERS with it"
+        "cannot listen for peers on {0}: {1}; stop the process that uses the port, or change PEER_BIND and PEERS"
     )]
     Peers(SocketAddr, std::io::Error),
-    /// Consensus refuses the state of the folder, or broke while starting.
-    #[error("consensus can't start: {0}")]
+    /// Consensus rejected the directory's state, or failed during startup.
+    #[error("cannot start consensus: {0}")]
     Consensus(String),
-    /// The cluster refuses this node.
-    #[error("the cluster refuses this node: {0}")]
+    /// The cluster rejected this node.
+    #[error("the cluster rejected this node: {0}")]
     Refused(Rejection),
-    /// It lacks what the cluster works with.
-    #[error("the cluster refuses this node: {0}")]
+    /// This node lacks something that the cluster requires.
+    #[error("the cluster rejected this node: {0}")]
     Lacks(Missing),
-    /// This node was removed from its cluster, for ever.
+    /// This node was permanently removed from its cluster.
     #[error("this node was removed from the cluster")]
     Removed,
     /// No leader was found, or it committed nothing in time.
     #[error(
-        "no leader was found in time: the disk may be very slow or full; start it again, and look at its log"
+        "timed out waiting for a leader: the disk may be very slow or full; restart the node and check its logs"
     )]
     NoLeader,
 }
 
-/// What the nodes of a cluster must all have.
+/// A cluster requirement that a node does not meet.
 #[derive(Debug, thiserror::Error)]
 pub enum Missing {
-    /// The rules and data of its new battles.
+    /// The active pack, which holds the rules and data for new battles.
     #[error(
-        "its battles are played with the pack {active}, and this node has {}: give each node the same files in \
-         PACKS_DIR, and the same version of the program",
+        "its battles use the pack {active}, but this node has {}: give every node the same files in PACKS_DIR and \
+         the same server version",
         told(own)
     )]
     Pack {
-        /// That of the cluster.
+        /// The cluster's active pack.
         active: PackRef,
-        /// Those of this node.
+        /// The packs that this node has.
         own: Vec<PackRef>,
     },
-    /// Its behaviour level.
+    /// Support for the cluster's feature level.
     #[error(
-        "it works at behaviour level {cluster}, and this program knows levels up to {own}: start a newer version"
+        "its feature level is {cluster}, but this build only supports levels up to {own}: start a newer version"
     )]
     Level {
-        /// That of the cluster.
+        /// The cluster's level.
         cluster: u32,
-        /// The highest one that this program knows.
+        /// The highest level that this build supports.
         own: u32,
     },
 }
@@ -99,23 +98,23 @@ fn told(packs: &[PackRef]) -> String {
     if packs.is_empty() { "none".into() } else { packs.join(", ") }
 }
 
-/// Why a node has stopped. Whatever it is but [`Self::Shutdown`], the process must exit with an error
-/// so that it is started again.
+/// Reason why a node stopped. For any reason other than [`Self::Shutdown`], the process must exit with an error so that
+/// it is restarted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StopReason {
-    /// It was asked to.
+    /// A shutdown was requested.
     Shutdown,
-    /// The disk or the stored state failed.
+    /// The disk failed, or the stored state is corrupt.
     Storage(String),
-    /// A part of it panicked.
+    /// A component panicked.
     Panicked,
 }
 
 impl fmt::Display for StopReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Shutdown => f.write_str("it was asked to stop"),
-            Self::Storage(why) => write!(f, "the storage failed: {why}"),
+            Self::Shutdown => f.write_str("shutdown was requested"),
+            Self::Storage(why) => write!(f, "storage failed: {why}"),
             Self::Panicked => f.write_str("consensus panicked"),
         }
     }

@@ -1,26 +1,26 @@
-//! Who is in the cluster, and what is asked and said of changes to that.
+//! Types for membership views, change requests and their results.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// A change of the membership.
+/// A membership change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
-    /// Takes a node in as a learner: it gets everything and carries players, but has no vote.
+    /// Adds a node as a learner, which replicates the Raft log and serves players but does not vote.
     Add {
-        /// Its id.
+        /// The node id.
         node: u64,
-        /// Where peers reach it.
+        /// Address at which peers reach the node.
         address: String,
     },
-    /// Makes a learner a voter.
+    /// Promotes a learner to a voter.
     Promote(u64),
-    /// Makes a voter a learner.
+    /// Demotes a voter to a learner.
     Demote(u64),
-    /// Takes a node out, for ever.
+    /// Removes a node permanently.
     Remove(u64),
-    /// Lets this voter lead, or any other than the present leader.
+    /// Transfers leadership to the given voter, or to any other voter if `None`.
     TransferLead(Option<u64>),
 }
 
@@ -31,27 +31,27 @@ impl fmt::Display for Change {
             Self::Promote(node) => write!(f, "promote node {node}"),
             Self::Demote(node) => write!(f, "demote node {node}"),
             Self::Remove(node) => write!(f, "remove node {node}"),
-            Self::TransferLead(Some(node)) => write!(f, "let node {node} lead"),
-            Self::TransferLead(None) => f.write_str("let another node lead"),
+            Self::TransferLead(Some(node)) => write!(f, "transfer leadership to node {node}"),
+            Self::TransferLead(None) => f.write_str("transfer leadership to another node"),
         }
     }
 }
 
-/// A change that is done.
+/// Result of a successful membership change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Changed {
-    /// Whether it was so before.
+    /// Whether the cluster was already in the requested state.
     pub already: bool,
-    /// For people.
+    /// Human-readable description.
     pub message: String,
 }
 
-/// A change that is not done, or not known to be.
+/// Error of a membership change that failed or has an unknown outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Unchanged {
-    /// For programs ([`code`]).
+    /// Machine-readable error code ([`code`]).
     pub code: String,
-    /// For people.
+    /// Human-readable description.
     pub message: String,
     /// Whether the same change may succeed later.
     pub retryable: bool,
@@ -67,84 +67,84 @@ impl Unchanged {
     }
 }
 
-/// The codes of what is not done. Stable.
+/// Stable error codes for membership changes.
 pub(crate) mod code {
     /// No member has this id.
     pub(crate) const NODE_UNKNOWN: &str = "NODE_UNKNOWN";
     /// The id belonged to a node that was removed.
     pub(crate) const NODE_REMOVED: &str = "NODE_REMOVED";
-    /// Too few live voters would be left for a majority.
+    /// Too few live voters would remain for a majority.
     pub(crate) const QUORUM_LOST: &str = "QUORUM_LOST";
-    /// It is the only voter.
+    /// The node is the only voter.
     pub(crate) const LAST_VOTER: &str = "LAST_VOTER";
-    /// The node can't be reached now.
+    /// The node is currently unreachable.
     pub(crate) const NODE_UNREACHABLE: &str = "NODE_UNREACHABLE";
-    /// Who answers at that address is not the node that is meant: of another cluster, under another id,
-    /// on another data folder, or with another secret.
+    /// The node at that address is not the intended one: it has a different cluster, node id, data directory or secret.
     pub(crate) const NODE_FOREIGN: &str = "NODE_FOREIGN";
-    /// It lacks too much of the log, still.
+    /// The node is still too far behind the Raft log.
     pub(crate) const NODE_BEHIND: &str = "NODE_BEHIND";
-    /// Only a voter can lead.
+    /// Only a voter can become the leader.
     pub(crate) const NOT_A_VOTER: &str = "NOT_A_VOTER";
-    /// The leader's own address is not known, so nobody could reach it.
+    /// The leader's own address is unknown, so other nodes could not reach it.
     pub(crate) const NO_ADDRESS: &str = "NO_ADDRESS";
-    /// This node listens to no peers.
+    /// This node does not listen for peers.
     pub(crate) const ALONE: &str = "ALONE";
-    /// There was no leader, or no end of the change, in time. It may be done, wholly or in part.
+    /// Timed out waiting for a leader or for the change to finish. The change may be fully or partly applied.
     pub(crate) const UNKNOWN: &str = "UNKNOWN";
 }
 
-/// What a leader, or who was taken for it, says of a change.
+/// Response of the presumed leader to a membership change request.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Verdict {
     Done(Changed),
     Not(Unchanged),
-    /// It does not lead, or not any more: ask who does.
+    /// The node is not the leader. Retry with the current leader.
     NotLeading,
 }
 
-/// The cluster, as one node sees it.
+/// One node's view of the cluster membership.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MembersView {
-    /// The node that says this; where it does not lead, it knows less.
+    /// The node that produced this view. A follower has less information than the leader.
     pub seen_by: u64,
-    /// Who leads.
+    /// The current leader, if known.
     pub leader: Option<u64>,
-    /// The term.
+    /// The current term.
     pub term: u64,
-    /// Index up to which the log is known to be committed.
+    /// Last index known to be committed.
     pub committed: u64,
-    /// The behaviour level in force.
+    /// The active feature level.
     pub level: u32,
-    /// A change of the voters is under way, or was cut off: the next change ends it.
+    /// Whether the cluster is in joint consensus: a voter change is in progress or was interrupted. The next change
+    /// completes it.
     pub is_joint: bool,
-    /// By id.
+    /// The members, ordered by id.
     pub members: Vec<MemberView>,
-    /// Ids of nodes that were removed, never to be used again.
+    /// Ids of removed nodes, which must never be reused.
     pub removed: Vec<u64>,
 }
 
-/// One member.
+/// Status of one member.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct MemberView {
-    /// Its id.
+    /// The node id.
     pub node: u64,
-    /// Where peers reach it, by the membership; empty where it is not known.
+    /// Peer address according to the membership. Empty if unknown.
     pub address: String,
-    /// The id of its data folder.
+    /// Id of the node's data directory.
     pub folder: String,
-    /// Whether it votes; else it is a learner.
+    /// Whether the node is a voter rather than a learner.
     pub is_voter: bool,
-    /// Whether it serves, by the log: it is there and was not counted out.
+    /// Whether the node is live according to the Raft log: it has announced itself and is not marked dead.
     pub is_live: bool,
-    /// The process that serves; 0 if none ever did.
+    /// Incarnation of the node's latest process. 0 if it has never been live.
     pub incarnation: u64,
-    /// The newest behaviour level that it knows; 0 if it never served.
+    /// Highest feature level that the node supports. 0 if it has never been live.
     pub level: u32,
-    /// Milliseconds since it last acknowledged the leader.
+    /// Milliseconds since the node last acknowledged the leader.
     pub heard_ms: Option<u64>,
-    /// Index up to which it is known to have the log.
+    /// Last log index known to be replicated to the node.
     pub has: Option<u64>,
 }

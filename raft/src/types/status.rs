@@ -1,16 +1,16 @@
-//! How this node sees the cluster, for operators and health checks.
+//! This node's view of the cluster, for operators and health checks.
 
 use serverv2_machine::{Incarnation, NodeId};
 
 use super::Vote;
 
-/// Whom a node follows, or wants to, and in which term: of two votes the later term counts, then the higher
-/// node. A node never goes back behind a vote that it has saved, or two could lead under one vote.
+/// A persisted Raft vote: the node that this node follows or voted for, and the term. Votes are ordered by term, then
+/// by node id. A node never reverts to a vote below the one that it has saved, because that could allow two leaders.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SavedVote {
-    /// The term; 0 before the first vote.
+    /// The term, or 0 before the first vote.
     pub term: u64,
-    /// The node.
+    /// The node voted for.
     pub node: NodeId,
 }
 
@@ -20,33 +20,33 @@ impl SavedVote {
     }
 }
 
-/// A look at consensus from this node. Indexes are 0 where there is nothing yet.
+/// Consensus status of this node. An index is 0 if there is no such entry yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Status {
     /// This node.
     pub node: NodeId,
-    /// This process of it.
+    /// Incarnation of this process.
     pub incarnation: Incarnation,
-    /// Who leads, as far as known here.
+    /// The current leader, if known.
     pub leader: Option<NodeId>,
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     pub is_leader: bool,
     /// The current term.
     pub term: u64,
-    /// The last vote that is durable here.
+    /// The last vote that this node has persisted.
     pub vote: SavedVote,
-    /// Index of the last entry in the log here.
+    /// Index of the last entry in the local Raft log.
     pub last_log: u64,
-    /// Index up to which entries are known here to be committed.
+    /// Last index that this node knows to be committed.
     pub committed: u64,
-    /// Index up to which entries are applied here.
+    /// Last index applied on this node.
     pub applied: u64,
-    /// Index of the newest snapshot here.
+    /// Index of the newest local snapshot.
     pub snapshot: u64,
-    /// Index up to which the log is gone here.
+    /// Last index purged from the local Raft log.
     pub purged: u64,
-    /// All members, learners included.
+    /// All members, including learners.
     pub members: Vec<NodeId>,
-    /// Whether this node has started, knows a leader and is not far behind what it knows to be committed.
+    /// Whether this node has started, knows a leader, and is not far behind the commit index.
     pub ready: bool,
 }

@@ -1,37 +1,36 @@
-//! What builds of different age say to each other before anything else.
+//! Version negotiation between nodes that run different builds.
 //!
-//! A caller's first message on each connection states which peer protocols it speaks and which behaviour level
-//! it knows ([`serverv2_machine::LATEST_LEVEL`]), and the answer states the same of the other side. The first
-//! builds have no such message: they answer that they don't understand it, and begin with another one
-//! themselves; they speak protocol 1 and know level 1.
+//! The client's first message on each connection states its range of peer protocols and its highest feature level
+//! ([`serverv2_machine::LATEST_LEVEL`]), and the server responds with its own. The earliest builds lack this message:
+//! they neither send nor understand it, and are treated as protocol 1 and level 1.
 //!
-//! Two nodes talk if there is a protocol that both speak, and if each knows the behaviour level in force: a
-//! node that does not could not read the log. Which messages a protocol has, stands at
-//! [`crate::transport::message::Request::since_protocol`].
+//! Two nodes are compatible if they share a protocol and both support the active feature level, without which a node
+//! could not read the Raft log. [`crate::transport::message::Request::since_protocol`] lists the messages of each
+//! protocol.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::Entry;
 
-/// The peer protocols of this build.
+/// Oldest peer protocol that this build supports.
 const PROTOCOL_MIN: u32 = 1;
-/// Raised with each new message that is sent without being asked for.
+/// Newest peer protocol that this build supports. Increment it for each new message that is sent unsolicited.
 const PROTOCOL_MAX: u32 = 3;
 
-/// What a build speaks and knows.
+/// The protocols and feature level that a build supports.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Versions {
-    /// The oldest peer protocol it speaks.
+    /// Oldest supported peer protocol.
     pub(crate) protocol_min: u32,
-    /// The newest.
+    /// Newest supported peer protocol.
     pub(crate) protocol_max: u32,
-    /// The highest behaviour level it knows.
+    /// Highest supported feature level.
     pub(crate) level: u32,
-    /// Its name, for people.
+    /// Human-readable build version.
     pub(crate) build: String,
 }
 
 impl Versions {
-    /// Those of this build.
+    /// Returns this build's versions.
     pub(crate) fn own() -> Self {
         Self {
             protocol_min: PROTOCOL_MIN,
@@ -41,19 +40,19 @@ impl Versions {
         }
     }
 
-    /// Those of a build that does not say.
+    /// Returns the versions assumed for a build that does not report them.
     pub(crate) fn first() -> Self {
         Self { protocol_min: 1, protocol_max: 1, level: 1, build: "0.1.0 or older".to_owned() }
     }
 
-    /// The newest protocol that this build and another one speak; else why they can't stand in one cluster,
-    /// whose behaviour level is `in_force`.
+    /// Returns the newest protocol that both builds support, or the reason why they cannot share a cluster whose
+    /// feature level is `in_force`.
     pub(crate) fn agree(&self, other: &Self, in_force: u32) -> Result<u32, String> {
         let protocol = self.protocol_max.min(other.protocol_max);
         if protocol < self.protocol_min.max(other.protocol_min) {
             return Err(format!(
-                "it speaks the peer protocols {} to {} (build {}), this node {} to {} (build {}): upgrade \
-                 one version at a time",
+                "it supports peer protocols {} to {} (build {}), but this node supports {} to {} (build {}): \
+                 upgrade one version at a time",
                 other.protocol_min,
                 other.protocol_max,
                 other.build,
@@ -65,20 +64,20 @@ impl Versions {
         other.follows(in_force).map(|()| protocol)
     }
 
-    /// Whether such a build can follow a cluster of this behaviour level.
+    /// Checks that this build supports the cluster's feature level.
     pub(crate) fn follows(&self, in_force: u32) -> Result<(), String> {
         if self.level >= in_force {
             return Ok(());
         }
         Err(format!(
-            "it knows behaviour level {} (build {}), and the cluster's is {in_force}, which can't be lowered: \
-             start a newer version on its folder",
+            "it supports feature level {} (build {}), but the cluster's level is {in_force} and cannot be \
+             lowered: start a newer version on its data directory",
             self.level, self.build
         ))
     }
 }
 
-/// The highest behaviour level that this process knows.
+/// Returns the highest feature level that this process supports.
 pub(crate) fn own_level() -> u32 {
     #[cfg(feature = "failpoints")]
     if let Some(level) = crate::failpoints::pretended_level() {
@@ -87,19 +86,19 @@ pub(crate) fn own_level() -> u32 {
     serverv2_machine::LATEST_LEVEL
 }
 
-/// A process that pretends to be an older build can't read what that one could not.
+/// Rejects commands that an older build could not decode, when a failpoint makes this process emulate that build.
 pub(crate) fn check_known(entry: &Entry) -> Result<(), String> {
     if cfg!(feature = "failpoints") {
         let known = own_level();
         let above = entry.proposals.iter().find(|proposal| proposal.command.since_level() > known);
         if let Some(proposal) = above {
-            return Err(format!("malformed: an unknown command ({})", proposal.command));
+            return Err(format!("malformed: unknown command ({})", proposal.command));
         }
     }
     Ok(())
 }
 
-/// Whether this process introduces itself: the first builds do not.
+/// Whether this process negotiates versions. The earliest builds do not.
 pub(crate) fn are_told() -> bool {
     own_level() > 1
 }
@@ -122,7 +121,7 @@ mod tests {
     fn builds_too_far_apart_and_levels_not_known_are_refused_with_the_way_out() {
         let apart = build(3, 4, 2).agree(&Versions::first(), 1).unwrap_err();
         assert!(apart.contains("one version at a time"), "{apart}");
-        assert!(build(1, 2, 1).agree(&build(3, 4, 2), 1).is_err(), "nor the other way round");
+        assert!(build(1, 2, 1).agree(&build(3, 4, 2), 1).is_err(), "the check is symmetric");
         let old = build(1, 2, 2).agree(&Versions::first(), 2).unwrap_err();
         assert!(old.contains("start a newer version"), "{old}");
     }

@@ -1,4 +1,4 @@
-//! A node that was away for a hundred thousand proposals, more than anybody keeps in the log.
+//! Catch-up of a node that missed 100,000 proposals, more than the Raft log retains.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,7 +10,7 @@ use crate::common::player_id;
 use crate::peers::{Trio, eventually, insist};
 
 const PROPOSALS: u64 = 100_000;
-/// Few enough that the proposals become far more entries than are kept.
+/// Low enough that the proposals produce far more entries than are retained.
 const CALLERS: u64 = 24;
 const SNAPSHOT_ENTRIES: u64 = 500;
 const KEEP_ENTRIES: u64 = 1_000;
@@ -33,7 +33,7 @@ async fn a_node_that_missed_a_hundred_thousand_proposals_comes_back_while_the_ot
     let missed_from = trio.node(leader).status().applied;
     rename(trio.node(leader), 0..PROPOSALS).await;
     let status = trio.node(leader).status();
-    assert!(status.purged > missed_from + KEEP_ENTRIES, "the log can't tell it: {status:?}");
+    assert!(status.purged > missed_from + KEEP_ENTRIES, "the missed entries must be purged: {status:?}");
 
     let serving = trio.node(leader).clone();
     let returned = Arc::<AtomicU64>::default();
@@ -49,17 +49,17 @@ async fn a_node_that_missed_a_hundred_thousand_proposals_comes_back_while_the_ot
         }
     });
     trio.start_all([away]).await;
-    eventually("the way back to where the others were", || {
+    eventually("the node to catch up", || {
         (trio.node(away).status().applied >= status.applied).then_some(())
     })
     .await;
     returned.store(1, Ordering::Release);
-    assert!(served.await.unwrap() > 0, "the others served meanwhile, and refused nothing");
-    assert!(trio.node(away).status().snapshot > missed_from, "it came by snapshot");
+    assert!(served.await.unwrap() > 0, "the other nodes kept serving without errors");
+    assert!(trio.node(away).status().snapshot > missed_from, "it caught up from a snapshot");
     trio.settled().await;
 }
 
-/// Renames players with all callers at once; each proposal must be acknowledged.
+/// Renames players from concurrent callers. Every proposal must succeed.
 async fn rename(node: &Cluster, numbers: std::ops::Range<u64>) {
     let next = Arc::new(AtomicU64::new(numbers.start));
     let callers = (0..CALLERS.min(numbers.end - numbers.start)).map(|_| {

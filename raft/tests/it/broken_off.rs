@@ -1,4 +1,4 @@
-//! A snapshot that breaks off in its middle: it is begun again, and nothing is left of the first half.
+//! An interrupted snapshot transfer is restarted, and the partial data is discarded.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -11,11 +11,11 @@ use crate::common::DEADLINE;
 use crate::links::Links;
 use crate::peers::{Trio, eventually};
 
-/// Accounts whose names are as long as can be: four pieces of a snapshot.
+/// Number of accounts. With maximum-length names they fill four snapshot chunks.
 const PLAYERS: u32 = 4_000;
-/// What has come of them in the middle of the third piece.
+/// Bytes transferred by the middle of the third chunk.
 const MIDDLE_BYTES: usize = 600_000;
-/// Few enough that the accounts become far more entries than are kept.
+/// Low enough that the accounts produce far more entries than are retained.
 const CALLERS: u32 = 8;
 const ENTRIES: u64 = 100;
 
@@ -35,13 +35,13 @@ async fn a_snapshot_whose_link_breaks_is_sent_again_and_leads_to_the_same_state(
     trio.kill(away);
     let known = trio.node(leader).status().last_log;
     create(trio.node(leader), PLAYERS).await;
-    // The newest snapshot has nearly all of them: a leader puts it off while it tries to send an older one, which would be
-    // whole before the middle of this one.
+    // Wait until the newest snapshot has nearly all accounts. A leader delays a new snapshot while it tries to send an
+    // older one, which could be smaller than `MIDDLE_BYTES`.
     let is_forgotten = |at: usize| {
         let status = trio.node(at).status();
         status.purged > known && status.snapshot + ENTRIES > status.last_log
     };
-    eventually("purged logs", || (is_forgotten(leader) && is_forgotten(third)).then_some(())).await;
+    eventually("the logs to be purged", || (is_forgotten(leader) && is_forgotten(third)).then_some(())).await;
 
     links.hold_after(MIDDLE_BYTES, away);
     let starting = trio.begin_to_start(away);
@@ -49,19 +49,19 @@ async fn a_snapshot_whose_link_breaks_is_sent_again_and_leads_to_the_same_state(
         links.held(times).await;
         links.break_held();
     }
-    assert!(!starting.is_finished(), "half a snapshot counts for nothing");
+    assert!(!starting.is_finished(), "a partial snapshot must not be installed");
     links.heal();
-    let node = timeout(DEADLINE, starting).await.expect("a whole one comes in time").unwrap();
+    let node = timeout(DEADLINE, starting).await.expect("a complete snapshot arrives in time").unwrap();
     trio.has_started(away, node);
     trio.settled().await;
-    assert!(trio.node(away).status().snapshot > known, "it came by snapshot");
-    // What it got is on its disk, too.
+    assert!(trio.node(away).status().snapshot > known, "it caught up from a snapshot");
+    // The received snapshot is durable.
     trio.kill(away);
     trio.start_all([away]).await;
     trio.settled().await;
 }
 
-/// Makes so many accounts; each must be acknowledged.
+/// Creates `count` accounts. Every proposal must succeed.
 pub(crate) async fn create(node: &Cluster, count: u32) {
     let next = Arc::<AtomicU32>::default();
     let callers = (0..CALLERS).map(|_| {
@@ -72,7 +72,7 @@ pub(crate) async fn create(node: &Cluster, count: u32) {
                 if number >= count {
                     return;
                 }
-                // An id takes six bits of each byte.
+                // An id uses six bits of each byte.
                 let entropy =
                     std::array::from_fn(|at| number.checked_shr(6 * at as u32).unwrap_or(0) as u8);
                 let player = PlayerId(NanoId::from_entropy(&entropy));

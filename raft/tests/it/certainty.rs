@@ -1,4 +1,4 @@
-//! How sure a node is to know everything, and when all of them know one thing.
+//! Read freshness, and waiting until all nodes have applied an entry.
 
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
@@ -14,7 +14,7 @@ async fn a_lone_node_is_sure_of_what_it_knows() {
     let (node, _feed) = start(&config(folder.path())).await;
     eventually("certainty", || node.uncertainty().filter(|age| *age < SURE)).await;
     let index = node.propose(create(1), None).await.unwrap().index;
-    assert!(node.applied_everywhere(index, Duration::ZERO).await, "nobody else is to be asked");
+    assert!(node.applied_everywhere(index, Duration::ZERO).await, "there are no other nodes to wait for");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -45,7 +45,7 @@ async fn who_has_said_goodbye_is_sure_of_nothing_since_nobody_waits_for_him() {
 async fn a_deposed_leader_without_followers_is_not_sure_either() {
     let mut trio = Trio::started().await;
     let leader = trio.leader().await;
-    // Who has never been sure is not less sure than before.
+    // Wait until it is fresh first: staleness is undefined before that.
     let sure = || trio.node(leader).uncertainty().filter(|age| *age < SURE);
     eventually("certainty", sure).await;
     trio.kill((leader + 1) % 3);
@@ -65,21 +65,21 @@ async fn it_is_known_when_all_that_count_have_applied_an_entry() {
             assert!(trio.node(node).read(|_, _| ()).index >= index);
         }
     }
-    // One that is gone, and not counted out yet, can't say so.
+    // A node that is down but not yet marked dead cannot confirm the entry.
     let gone = (leader + 1) % 3;
     let port = trio.ports()[gone];
     trio.kill(gone);
     trio.gone(gone).await;
     trio.configs[gone].peer_listener = None;
     let refuses = || TcpStream::connect(("127.0.0.1", port)).is_err().then_some(());
-    eventually("its port to refuse", refuses).await;
+    eventually("its port to refuse connections", refuses).await;
     let index = trio.node(leader).propose(create(9), None).await.unwrap().index;
-    // Its port refuses, which is no proof that nobody there goes on with what he knows: it is waited for.
+    // A refused connection does not prove that the node has stopped serving stale state, so the wait times out.
     let (patience, began) = (Duration::from_millis(500), Instant::now());
     assert!(!trio.node(leader).applied_everywhere(index, patience).await);
     assert!(began.elapsed() >= patience, "{:?}", began.elapsed());
-    // One that is counted out is not asked.
-    eventually("the loss to be noticed", || {
+    // A node that is marked dead is not waited for.
+    eventually("the node to be marked dead", || {
         let live =
             trio.node(leader).read(|machine, _| machine.nodes().filter(|it| it.live).count());
         (live.value == 2).then_some(())

@@ -1,4 +1,4 @@
-//! A node's settings for tests, and things to ask it.
+//! Test configuration for a node, and sample commands.
 
 use std::path::Path;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(crate) fn config(dir: &Path) -> NodeConfig {
     }
 }
 
-/// Starts on a folder whose last user may still be closing it.
+/// Starts a node, retrying while the directory's previous user is still closing it.
 pub(crate) async fn start(config: &NodeConfig) -> (Cluster, EffectFeed) {
     let open = async {
         loop {
@@ -33,7 +33,7 @@ pub(crate) async fn start(config: &NodeConfig) -> (Cluster, EffectFeed) {
             }
         }
     };
-    tokio::time::timeout(DEADLINE, open).await.expect("the folder is closed in time")
+    tokio::time::timeout(DEADLINE, open).await.expect("the directory is released in time")
 }
 
 pub(crate) fn player_id(number: u8) -> PlayerId {

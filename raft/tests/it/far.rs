@@ -1,4 +1,4 @@
-//! Nodes in different regions: an answer takes longer than several heartbeats on one site.
+//! Nodes in different regions, where a round trip takes longer than several single-site heartbeat intervals.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use serverv2_machine::NodeId;
 use crate::links::Links;
 use crate::peers::{Trio, eventually, insist};
 
-/// Of one way, milliseconds: 150 there and back, more or less.
+/// One-way latency in milliseconds, for a round-trip time of about 150 ms.
 const LENGTH_MS: std::ops::Range<u64> = 60..90;
 const SURE: Duration = Duration::from_secs(1);
 
@@ -29,7 +29,7 @@ async fn a_far_leader_is_kept_followed_with_certainty_and_succeeded() {
             eventually("certainty", || trio.node(at).uncertainty().filter(|age| *age < SURE)).await;
         }
     }
-    assert_eq!(trio.node(leader).status().term, term, "it was never missed");
+    assert_eq!(trio.node(leader).status().term, term, "no election took place");
     trio.kill(leader);
     for at in [(leader + 1) % 3, (leader + 2) % 3] {
         insist(trio.node(at), 100 + at as u8).await;

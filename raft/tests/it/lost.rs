@@ -1,4 +1,4 @@
-//! Connections that get lost without a word, as when a firewall forgets them: whoever waited for an answer asks again.
+//! Connections that are silently dropped, as when a firewall loses their state. Pending requests must be retried.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::common::DEADLINE;
 use crate::links::Links;
 use crate::peers::{Trio, eventually, insist};
 
-/// Accounts of a snapshot that is sent in more than two pieces, and what has come of it in the middle of the third.
+/// Number of accounts for a snapshot of more than two chunks, and the bytes transferred by the middle of the third.
 const PLAYERS: u32 = 4_000;
 const MIDDLE_BYTES: usize = 600_000;
 const ENTRIES: u64 = 100;
@@ -57,14 +57,14 @@ async fn a_snapshot_whose_connection_is_lost_is_sent_again_within_seconds() {
     let known = trio.node(leader).status().last_log;
     create(trio.node(leader), PLAYERS).await;
     let forgotten = |at: usize| trio.node(at).status().purged > known;
-    eventually("purged logs", || (forgotten(leader) && forgotten(third)).then_some(())).await;
+    eventually("the logs to be purged", || (forgotten(leader) && forgotten(third)).then_some(())).await;
 
     links.hold_after(MIDDLE_BYTES, away);
     let starting = trio.begin_to_start(away);
     links.held(1).await;
     links.lose_connections();
     links.heal();
-    let node = timeout(DEADLINE, starting).await.expect("another one comes in time").unwrap();
+    let node = timeout(DEADLINE, starting).await.expect("another snapshot arrives in time").unwrap();
     trio.has_started(away, node);
     trio.settled().await;
 }

@@ -1,6 +1,6 @@
-//! What a user of this crate may rely on, against a real node on a real disk.
+//! Integration tests of this crate's public guarantees, using real nodes and a real disk.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails here says so by itself")]
+#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
 mod away;
 mod broken_off;
@@ -8,7 +8,7 @@ mod certainty;
 mod common;
 mod far;
 #[path = "../../../tests/it/harness/links.rs"]
-#[expect(dead_code, reason = "shared with the tests of the server")]
+#[expect(dead_code, reason = "shared with the server's tests")]
 mod links;
 mod lost;
 mod noise;

@@ -1,5 +1,5 @@
-//! Strangers and broken peers at a node's peer address: whatever they send at whatever stage, the node
-//! lets none of them in, lets go of them in time, and goes on working with the others.
+//! Unauthenticated clients and faulty peers on a node's peer port. Whatever they send at any stage, the node does not
+//! accept it, disconnects them in time, and keeps working with its real peers.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
@@ -22,7 +22,7 @@ const ACCEPTED: u8 = 4;
 const REQUEST: u8 = 16;
 const RESPONSE: u8 = 17;
 
-/// Somebody who is no node of ours, but knows how one speaks.
+/// A raw TCP client that implements the peer framing but is not a node.
 struct Stranger(TcpStream);
 
 impl Stranger {
@@ -32,7 +32,7 @@ impl Stranger {
         Self(stream)
     }
 
-    /// Sends it, unless the node has hung up already.
+    /// Sends the bytes, ignoring errors because the node may have closed the connection.
     fn send(&mut self, bytes: &[u8]) {
         let _ = self.0.write_all(bytes);
     }
@@ -41,7 +41,7 @@ impl Stranger {
         self.send(&framed(kind, body));
     }
 
-    /// The next frame; `None` if the node hung up.
+    /// Reads the next frame, or returns `None` if the node closed the connection.
     fn next(&mut self) -> Option<(u8, Vec<u8>)> {
         let mut head = [0; 5];
         let read = self.0.read_exact(&mut head);
@@ -50,7 +50,7 @@ impl Stranger {
                 error.kind(),
                 ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset | ErrorKind::BrokenPipe
             );
-            assert!(gone, "the node keeps a stranger: {error}");
+            assert!(gone, "the node did not close the connection: {error}");
             return None;
         }
         let [a, b, c, d, kind] = head;
@@ -59,20 +59,20 @@ impl Stranger {
         Some((kind, body))
     }
 
-    /// Reads until the node hangs up, and is never told to be let in, nor answered.
+    /// Reads until the node closes the connection, and asserts that no `Accepted` or `Response` frame arrives.
     fn is_let_go(&mut self) {
         while let Some((kind, _)) = self.next() {
-            assert!(kind != ACCEPTED && kind != RESPONSE, "a stranger got a frame of kind {kind}");
+            assert!(kind != ACCEPTED && kind != RESPONSE, "an unauthenticated client received a frame of kind {kind}");
         }
     }
 
     fn is_kept(&self) {
         self.0.set_nonblocking(true).unwrap();
         let open = self.0.peek(&mut [0]).is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
-        assert!(open, "its time is not over");
+        assert!(open, "the connection should still be open");
     }
 
-    /// Shakes hands as this node; gives the two introductions if it is welcome.
+    /// Sends a `Hello`. Returns the node's `Welcome` payload without its proof, if one arrives.
     fn introduce(&mut self, hello: &[u8]) -> Option<Vec<u8>> {
         self.frame(HELLO, hello);
         let (kind, body) = self.next()?;
@@ -88,7 +88,7 @@ fn framed(kind: u8, body: &[u8]) -> Vec<u8> {
     [&length.to_be_bytes()[..], &[kind], body].concat()
 }
 
-/// The introduction of a node, as the node itself would write it.
+/// Encodes the `Hello` that the given node would send.
 fn hello(config: &NodeConfig) -> Vec<u8> {
     let name = config.cluster_name.as_bytes();
     let header = std::fs::read_to_string(config.data_dir.join("header")).unwrap();
@@ -96,7 +96,7 @@ fn hello(config: &NodeConfig) -> Vec<u8> {
     let folder: Vec<u8> =
         (0..16).map(|at| u8::from_str_radix(&folder[2 * at..2 * at + 2], 16).unwrap()).collect();
     let node = u8::try_from(config.node.0).unwrap();
-    // Format, version, name, no cluster, node, folder, the nodes listed, nonce.
+    // Format, version, cluster name, no cluster id, node id, directory id, listed nodes, nonce.
     let mut hello = vec![1, 1, u8::try_from(name.len()).unwrap()];
     hello.extend_from_slice(name);
     hello.extend_from_slice(&[0, node]);
@@ -106,7 +106,7 @@ fn hello(config: &NodeConfig) -> Vec<u8> {
     hello
 }
 
-/// Different in each run; the seed is printed when the test fails.
+/// Returns a randomly seeded RNG. The seed is shown if the test fails.
 fn seeded() -> StdRng {
     let seed = rand::random();
     println!("seed {seed}");
@@ -132,7 +132,7 @@ fn spoilt(bytes: &[u8], rng: &mut StdRng) -> Vec<u8> {
     bytes
 }
 
-/// Comes to one of the stages and sends something wrong there.
+/// Advances the handshake to the given stage and sends invalid data there.
 fn strange(address: SocketAddr, hello: &[u8], stage: usize, rng: &mut StdRng) {
     let mut stranger = Stranger::call(address);
     match stage {
@@ -144,7 +144,7 @@ fn strange(address: SocketAddr, hello: &[u8], stage: usize, rng: &mut StdRng) {
         5 => stranger.frame(REQUEST, &[1, 3]),
         _ => {
             let welcome = stranger.introduce(hello);
-            assert!(welcome.is_some(), "the introduction of a member is a good one");
+            assert!(welcome.is_some(), "a member's Hello is accepted");
             match stage {
                 6 => stranger.send(&noise(rng, 300)),
                 7 => stranger.frame(PROOF, &noise(rng, 64)),
@@ -155,7 +155,7 @@ fn strange(address: SocketAddr, hello: &[u8], stage: usize, rng: &mut StdRng) {
             }
         }
     }
-    // It says no more; a frame that is not whole by now never will be.
+    // Close the write side, so that an incomplete frame can never be completed.
     let _ = stranger.0.shutdown(Shutdown::Write);
     stranger.is_let_go();
 }
@@ -168,16 +168,16 @@ fn proof(side: &str, hello: &[u8], welcome: &[u8], secret: &str) -> Vec<u8> {
     mac.finalize().into_bytes().to_vec()
 }
 
-/// Somebody who knows the secret, and is let in.
+/// Returns a client that has completed the handshake with the given secret.
 fn let_in(to: SocketAddr, hello: &[u8], secret: &str) -> Stranger {
     let mut peer = Stranger::call(to);
     let welcome = peer.introduce(hello).unwrap();
     peer.frame(PROOF, &proof("caller", hello, &welcome, secret));
-    assert_eq!(peer.next(), Some((ACCEPTED, Vec::new())), "who knows the secret is let in");
+    assert_eq!(peer.next(), Some((ACCEPTED, Vec::new())), "a client that knows the secret is accepted");
     peer
 }
 
-/// Does something that blocks while the cluster runs on.
+/// Runs blocking work while the cluster keeps running.
 async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     tokio::task::spawn_blocking(work).await.unwrap()
 }
@@ -192,7 +192,7 @@ async fn strangers_are_let_go_at_every_stage_while_the_cluster_works() {
     let leader = trio.leader().await;
     let away = (leader + 1) % 3;
     let (to, hello) = (address(&trio, leader), hello(&trio.configs[away]));
-    // Some say nothing at all.
+    // Some clients send nothing.
     let silent: Vec<Stranger> = (0..8).map(|_| Stranger::call(to)).collect();
     let strangers = aside(move || {
         let mut rng = seeded();
@@ -209,7 +209,7 @@ async fn strangers_are_let_go_at_every_stage_while_the_cluster_works() {
     tokio::join!(strangers, work);
     aside(move || silent.into_iter().for_each(|mut stranger| stranger.is_let_go())).await;
 
-    // Those who belong here still come in.
+    // Real peers can still connect.
     trio.kill(away);
     insist(trio.node(leader), 41).await;
     trio.start_all([away]).await;
@@ -231,12 +231,12 @@ async fn a_peer_that_talks_nonsense_is_told_so_or_let_go_while_the_cluster_works
             let huge = [[253].as_slice(), &[255; 8]].concat();
             let meta = [[1, 4, 0, 0, 0].as_slice(), &noise(&mut rng, 20)].concat();
             match round % 6 {
-                // No format that is known: never a message by chance.
+                // An unknown format byte, so that the random bytes never form a valid message.
                 0 => peer.frame(REQUEST, &[&[0], &noise(&mut rng, 2_000)[..]].concat()),
-                // Entries without end, and a batch that is none.
+                // An append with a huge entry count, and an invalid batch.
                 1 => peer.frame(REQUEST, &[&[1, 0, 9, 9, 0, 0, 0], &huge[..]].concat()),
                 2 => peer.frame(REQUEST, &[&[1, 2, 1], &huge[..]].concat()),
-                // A snapshot about nothing.
+                // A snapshot request with invalid metadata.
                 3 => peer.frame(REQUEST, &meta),
                 4 => peer.send(&[&u32::MAX.to_be_bytes()[..], &[REQUEST]].concat()),
                 _ => peer.send(&[&8_000_000_u32.to_be_bytes()[..], &[REQUEST, 1, 0]].concat()),
@@ -281,7 +281,7 @@ async fn of_too_many_connections_of_peers_the_silent_ones_go() {
 async fn strangers_who_say_nothing_keep_no_peer_out() {
     let mut trio = Trio::prepare();
     let addresses: Vec<String> = trio.configs[0].peers.values().cloned().collect();
-    // More than there are places, at every node, and each comes back whenever it is sent away.
+    // More clients than each node's limit. Each reconnects whenever it is disconnected.
     let mut strangers = tokio::task::JoinSet::new();
     for address in &addresses {
         for _ in 0..300 {

@@ -1,4 +1,4 @@
-//! Three nodes in one process, each with its own folder, threads and connections.
+//! Three-node cluster in one process. Each node has its own directory, threads and connections.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
@@ -20,7 +20,7 @@ pub(crate) struct Trio {
 }
 
 impl Trio {
-    /// Three folders and three bound listeners; nothing runs yet.
+    /// Creates three directories and binds three listeners, without starting any node.
     pub(crate) fn prepare() -> Self {
         let listeners: Vec<Arc<TcpListener>> =
             (0..3).map(|_| Arc::new(TcpListener::bind("127.0.0.1:0").unwrap())).collect();
@@ -42,7 +42,7 @@ impl Trio {
         Self { configs: configs.collect(), folders, nodes: vec![None, None, None] }
     }
 
-    /// Where the nodes listen for each other.
+    /// Returns the nodes' peer ports.
     pub(crate) fn ports(&self) -> Vec<u16> {
         let listeners = self.configs.iter().flat_map(|config| &config.peer_listener);
         listeners.map(|listener| listener.local_addr().unwrap().port()).collect()
@@ -61,7 +61,7 @@ impl Trio {
         }
     }
 
-    /// A start that may take its time; [`Self::has_started`] wants the node.
+    /// Starts a node in the background. Pass the result to [`Self::has_started`].
     pub(crate) fn begin_to_start(&self, at: usize) -> JoinHandle<(Cluster, EffectFeed)> {
         let config = self.configs[at].clone();
         tokio::spawn(async move { start(&config).await })
@@ -79,9 +79,9 @@ impl Trio {
         self.nodes.iter().flatten().map(|(cluster, _)| cluster)
     }
 
-    /// The place of the leader, once all running nodes agree on it.
+    /// Waits until all running nodes agree on a leader, and returns its index.
     pub(crate) async fn leader(&self) -> usize {
-        let agreed = eventually("one leader", || {
+        let agreed = eventually("an agreed leader", || {
             let leaders: BTreeSet<_> = self.running().map(|node| node.status().leader).collect();
             let [Some(leader)] = leaders.into_iter().collect::<Vec<_>>()[..] else { return None };
             let at = usize::try_from(leader.0 - 1).unwrap();
@@ -90,9 +90,9 @@ impl Trio {
         agreed.await
     }
 
-    /// Waits until all running nodes have applied the same, and says the digest of it.
+    /// Waits until all running nodes have the same state, and returns its digest.
     pub(crate) async fn settled(&self) -> Digest {
-        eventually("the same state everywhere", || {
+        eventually("all nodes to converge", || {
             let states: BTreeSet<(u64, Digest)> = self
                 .running()
                 .map(|node| {
@@ -106,15 +106,15 @@ impl Trio {
     }
 
     pub(crate) fn kill(&mut self, at: usize) {
-        // Dropped without a goodbye: as if it had been killed.
+        // Drop the node without a shutdown, as if it had been killed.
         self.nodes[at] = None;
     }
 
-    /// Waits until a node that was [killed](Self::kill) has let go of its folder: its threads end
-    /// on their own, and until then they may still take and answer an entry.
+    /// Waits until a [killed](Self::kill) node has released its directory. Its threads exit asynchronously, and until
+    /// then they can still accept and acknowledge an entry.
     pub(crate) async fn gone(&self, at: usize) {
         let lock = File::open(self.folders[at].path().join("lock")).unwrap();
-        eventually("the folder let go of", || lock.try_lock().ok()).await;
+        eventually("the directory to be released", || lock.try_lock().ok()).await;
     }
 
     pub(crate) fn players(&self, at: usize) -> usize {
@@ -131,10 +131,11 @@ pub(crate) async fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(DEADLINE, found).await.unwrap_or_else(|_| panic!("no {what} in time"))
+    tokio::time::timeout(DEADLINE, found).await.unwrap_or_else(|_| panic!("timed out waiting for {what}"))
 }
 
-/// Proposes until it is answered, as a careful caller does: a retry may find it done.
+/// Creates a player, retrying until the outcome is known. A rejection counts as success, because an earlier attempt may
+/// have been applied.
 pub(crate) async fn insist(node: &Cluster, number: u8) {
     loop {
         match node.propose(create(number), None).await {
@@ -174,7 +175,7 @@ async fn what_any_node_proposes_is_applied_once_everywhere_and_answered_there() 
         asking.push(tokio::spawn(async move {
             let committed = node.propose(create(number), None).await.unwrap();
             let seen = node.read(|_, records| records.player(player_id(number)).is_some());
-            assert!(seen.index >= committed.index && seen.value, "applied where it is answered");
+            assert!(seen.index >= committed.index && seen.value, "applied locally before the reply");
         }));
     }
     for asked in asking {
@@ -195,7 +196,7 @@ async fn a_read_at_a_follower_sees_what_was_acknowledged_anywhere() {
         let seen = trio
             .node(reader)
             .read_linearizable(|_, records| records.player(player_id(number)).is_some());
-        assert!(seen.await.unwrap().value, "player {number} at node {}", reader + 1);
+        assert!(seen.await.unwrap().value, "player {number} on node {}", reader + 1);
     }
 }
 
@@ -220,7 +221,7 @@ async fn a_killed_leader_loses_nothing_and_doubles_nothing() {
     tokio::time::timeout(DEADLINE, load).await.unwrap().unwrap();
     let next = trio.leader().await;
     assert_ne!(next, leader);
-    assert!(trio.node(next).log_time() >= time_before, "log time never goes back");
+    assert!(trio.node(next).log_time() >= time_before, "log time is monotonic");
     assert_eq!(trio.players(survivor), 60);
 
     trio.start_all([leader]).await;
@@ -241,15 +242,15 @@ async fn a_silent_node_is_counted_out_and_let_in_again() {
         });
         nodes.value
     };
-    // The leader may apply another node's news after that node does.
-    let (_, before) = eventually("the node announced", &live).await;
+    // The leader may apply another node's `NodeUp` later than that node does.
+    let (_, before) = eventually("the node to announce itself", &live).await;
     trio.kill(silent);
     let gone = || live().filter(|(is_live, _)| !is_live);
-    eventually("the node counted out", gone).await;
+    eventually("the node to be marked dead", gone).await;
     trio.start_all([silent]).await;
-    // The follower may have applied its own news before the leader did.
+    // The follower may have applied its own `NodeUp` before the leader did.
     let newer = || live().filter(|(back, after)| *back && *after > before);
-    eventually("a newer process of it", newer).await;
+    eventually("a newer incarnation", newer).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -265,7 +266,7 @@ async fn without_a_quorum_nothing_is_promised_and_with_it_everything_goes_on() {
     let refused = trio.node(leader).propose(create(2), None).await;
     assert!(
         matches!(refused, Err(ProposeError::Unknown | ProposeError::Busy)),
-        "neither a success nor a certain failure: {refused:?}"
+        "expected Unknown or Busy: {refused:?}"
     );
     trio.start_all([b, c]).await;
     trio.leader().await;
@@ -310,7 +311,7 @@ async fn a_node_that_was_away_too_long_catches_up_by_snapshot() {
     for number in 0..60_u8 {
         insist(trio.node(leader), number).await;
     }
-    eventually("a purged log", || (trio.node(leader).status().purged > 30).then_some(())).await;
+    eventually("the log to be purged", || (trio.node(leader).status().purged > 30).then_some(())).await;
     trio.start_all([away]).await;
     trio.settled().await;
     assert_eq!(trio.players(away), 60);
@@ -324,11 +325,11 @@ async fn a_node_with_another_secret_is_not_let_in() {
         let config = trio.configs[2].clone();
         async move { start(&config).await }
     });
-    // Without the third the cluster does not form: all must have been spoken with.
+    // The cluster cannot form without the third node: all listed nodes must complete a handshake.
     let config = trio.configs[0].clone();
     let first = tokio::spawn(async move { start(&config).await });
     let waited = tokio::time::timeout(Duration::from_secs(2), first).await;
-    assert!(waited.is_err(), "nobody forms a cluster with a stranger");
+    assert!(waited.is_err(), "the cluster must not form with an unauthenticated node");
     stranger.abort();
     drop(trio.folders.pop());
 }
@@ -345,9 +346,9 @@ async fn an_empty_folder_under_a_members_id_is_not_let_in() {
     let starting = tokio::spawn(async move { start(&config).await });
     insist(trio.node(leader), 1).await;
     let waited = tokio::time::timeout(Duration::from_secs(2), starting).await;
-    assert!(waited.is_err(), "it has no vote to give and is not asked");
+    assert!(waited.is_err(), "the wiped node must not join");
     let status: Status = trio.node(leader).status();
-    assert_eq!(status.leader, Some(trio.node(leader).node()), "the others go on");
+    assert_eq!(status.leader, Some(trio.node(leader).node()), "the other nodes keep working");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! Being stopped, dropped and killed, and folders that are not ours.
+//! Restarts after a shutdown, a drop or a kill, and rejection of unusable data directories.
 
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -17,7 +17,7 @@ async fn a_node_that_was_shut_down_goes_on_with_an_equal_state() {
     cluster.propose(create(1), None).await.unwrap();
     let before = cluster.read(|_, records| records.player(player_id(1))).value;
     cluster.shutdown().await;
-    // The folder is closed when shutdown returns.
+    // The directory is closed by the time `shutdown` returns.
     let (cluster, _feed) = Cluster::start(config(dir.path())).await.unwrap();
     assert_eq!(cluster.read(|_, records| records.player(player_id(1))).value, before);
     assert_eq!(cluster.incarnation(), Incarnation(2 << 20), "the second start");
@@ -47,7 +47,7 @@ async fn a_dropped_node_goes_on_with_players_queue_rooms_and_answers() {
         let ticket = machine.ticket(&session(3)).map(|ticket| ticket.suspended);
         (records.players().count(), ticket)
     });
-    assert_eq!(read.value, (3, Some(true)), "the ticket waits for its session to join again");
+    assert_eq!(read.value, (3, Some(true)), "the ticket is suspended until its session rejoins");
 }
 
 #[tokio::test]
@@ -60,12 +60,12 @@ async fn log_time_goes_on_where_it_was_and_wall_time_has_no_part_in_it() {
     let (cluster, _feed) = start(&config(dir.path())).await;
     assert!(cluster.log_time() >= at);
     let year_ms = 365 * 24 * 3_600_000;
-    assert!(cluster.log_time().0 < year_ms, "it counts from the cluster's beginning");
+    assert!(cluster.log_time().0 < year_ms, "log time counts from the cluster's creation");
 }
 
 const CHILD: &str = "SERVERV2_RAFT_TEST_CHILD";
 
-/// Not a test by itself: the process that the next one kills.
+/// Not a real test: the child process that the next test kills.
 #[tokio::test]
 async fn child_that_creates_players_until_it_is_killed() {
     let Some(dir) = std::env::var_os(CHILD) else { return };
@@ -73,7 +73,7 @@ async fn child_that_creates_players_until_it_is_killed() {
     for number in 1..=u8::MAX {
         match cluster.propose(create(number), None).await {
             Ok(_) => println!("\nacknowledged {number}"),
-            // Of an earlier life.
+            // The player was created by an earlier run.
             Err(error) => assert!(error.to_string().contains("exists"), "{error}"),
         }
     }
@@ -101,7 +101,7 @@ async fn everything_acknowledged_is_there_after_kill_9() {
         }
         child.kill().unwrap();
         child.wait().unwrap();
-        assert!(acknowledged >= round * 20, "the child ended by itself");
+        assert!(acknowledged >= round * 20, "the child exited early");
     }
     let (cluster, _feed) = start(&config(dir.path())).await;
     for number in 1..=acknowledged {

@@ -1,4 +1,4 @@
-//! One running node.
+//! Tests of a single-node cluster.
 
 use std::collections::BTreeSet;
 
@@ -61,7 +61,7 @@ async fn the_feed_has_every_effect_in_order_and_a_read_sees_what_came_before_it(
     let mut matches = 0;
     while last < read.index {
         let Some(FeedItem::Applied(entry)) = feed.recv().await else {
-            panic!("nothing was dropped")
+            panic!("the feed should not reset")
         };
         assert!(entry.index > last);
         last = entry.index;
@@ -71,7 +71,7 @@ async fn the_feed_has_every_effect_in_order_and_a_read_sees_what_came_before_it(
     assert_eq!((last, matches), (read.index, 2));
 }
 
-/// Every request is answered once, and the log grows by far fewer entries than there were requests.
+/// Every request is applied exactly once, and batching produces far fewer entries than requests.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_thousand_concurrent_proposals_share_few_entries() {
     let dir = tempfile::tempdir().unwrap();
@@ -104,7 +104,7 @@ async fn a_thousand_concurrent_proposals_share_few_entries() {
     let mut applied = Vec::new();
     loop {
         let Some(FeedItem::Applied(entry)) = feed.recv().await else {
-            panic!("nothing was dropped")
+            panic!("the feed should not reset")
         };
         applied.extend(entry.applied.iter().map(|applied| applied.request));
         if entry.index == last {
@@ -141,7 +141,7 @@ async fn a_dropped_submit_goes_on() {
     }
     loop {
         let Some(FeedItem::Applied(entry)) = feed.recv().await else {
-            panic!("nothing was dropped")
+            panic!("the feed should not reset")
         };
         if entry.applied.iter().any(|applied| applied.request == request) {
             break;
@@ -156,7 +156,7 @@ async fn a_full_queue_says_busy_and_what_it_took_is_done() {
     let mut config = config(dir.path());
     config.waiting_proposals_max = 8;
     let (cluster, _feed) = start(&config).await;
-    // On this test's single thread none of them gets to wait before all have tried to queue.
+    // This test is single-threaded, so all requests try to enqueue before any of them waits.
     let asked = (0..200).map(|_| {
         let cluster = &cluster;
         async move {
@@ -191,14 +191,14 @@ async fn handles_are_shared_between_tasks() {
 #[tokio::test]
 async fn a_command_above_the_level_in_force_is_not_proposed_until_the_level_is_raised() {
     let dir = tempfile::tempdir().unwrap();
-    // Without a pack it is not a new cluster's first node, so nobody raises the level for it.
+    // Without a pack the node is not the founder of a new cluster, so the level is not raised automatically.
     let (cluster, _feed) = start(&NodeConfig { packs: Vec::new(), ..config(dir.path()) }).await;
     assert_eq!(cluster.levels().due(), Some(LATEST_LEVEL));
     let forget = ForgetNode { node: NodeId(9) };
     let before = cluster.status().last_log;
     let refused = cluster.propose(forget, None).await.unwrap_err();
     assert_eq!(refused, ProposeError::Rejected(Rejection::NotEverywhere));
-    assert_eq!(cluster.status().last_log, before, "it is not in the log");
+    assert_eq!(cluster.status().last_log, before, "the command is not in the Raft log");
     assert_eq!(cluster.upgrade().await, Ok(LATEST_LEVEL));
     cluster.propose(forget, None).await.unwrap();
     assert_eq!(cluster.levels().due(), None);

@@ -1,4 +1,4 @@
-//! Snapshots: taken, purged behind, restarted from, and refused when damaged.
+//! Snapshots: creation, log purging, restart from a snapshot, and rejection of corrupt ones.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ async fn wait_for(cluster: &Cluster, what: &str, holds: impl Fn(&Status) -> bool
     waited.await.unwrap_or_else(|_| panic!("{what}: {:?}", cluster.status()))
 }
 
-/// Fills a node until it has taken a snapshot and purged behind it, and a tail after that.
+/// Proposes commands until the node has taken a snapshot and purged its log, then adds one more entry.
 async fn fill(cluster: &Cluster) {
     for number in 1..=3 {
         cluster.propose(create(number), None).await.unwrap();
@@ -71,7 +71,7 @@ fn flip_a_bit(path: &Path) {
 }
 
 async fn refused(config: &NodeConfig, why: &str) {
-    // A second start is no way around it.
+    // A second start fails in the same way.
     for _ in 0..2 {
         let error = Cluster::start(config.clone()).await.err().unwrap().to_string();
         assert!(error.contains(why), "{error}");
@@ -148,7 +148,7 @@ async fn a_damaged_state_is_made_anew_while_the_log_has_all_of_it() {
         damage(dir.path());
         let (cluster, _feed) = start(&config).await;
         assert_eq!(cluster.read(|_, records| records.players().count()).value, 2);
-        // The next damage needs something to damage.
+        // Take a new snapshot for the next round to corrupt.
         let before = cluster.status().snapshot;
         for _ in 0..60 {
             cluster.propose(Tick, None).await.unwrap();
