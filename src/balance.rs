@@ -1,12 +1,13 @@
-//! Which node a new client should go to, by connections and processor load.
+//! Load balancing: picks the node for a new client, by connection count and CPU load.
 //!
-//! Each node knows how it is ([`LocalCondition`]) and says so to whoever asks: to the registry in Redis, for other
-//! services; to HAProxy ([`agent`]); and to the other nodes, once a second, over the connections that notices take.
-//! [`Balance`] is what this node has heard that way. So a client is sent to the right node without Redis, too, and
-//! what Redis says of instances is never read.
+//! Each node tracks its own condition ([`LocalCondition`]) and reports it to the service registry in Redis (for other
+//! services), to HAProxy ([`agent`]), and to the other nodes, which poll it once a second over the peer connections
+//! used for notices. [`Balance`] holds the results of that polling. Clients can therefore be assigned without Redis,
+//! and the registry is never read for this purpose.
 //!
-//! Only who has answered the last question is named, says of itself that it is healthy and has room, and is counted
-//! in and stays by the log. Nothing here is a fact of the game: a client that goes elsewhere is served as well.
+//! A node is only eligible if it replied to the latest poll, reports that it is healthy and has capacity, and is live
+//! and not draining according to the state machine. The assignment is advisory: a client that connects to another node
+//! is served too.
 
 pub mod agent;
 mod choice;
@@ -27,41 +28,41 @@ use crate::announce::condition_question;
 use crate::health::condition::Told;
 use crate::health::{Instance, LocalCondition};
 
-/// How often the others are asked.
+/// Interval between polls of the other nodes.
 const PERIOD: Duration = Duration::from_secs(1);
-/// How long they may take to answer.
+/// Timeout for a poll.
 const PATIENCE: Duration = Duration::from_millis(500);
-/// What is older counts no more: this process has been paused, or had no time.
+/// Maximum age of poll results. Older ones mean that this process was paused or overloaded, and are ignored.
 const FRESH_FOR: Duration = Duration::from_secs(3);
 
-/// See the module's text.
+/// Assigns new clients to nodes, based on the polled condition of each node.
 pub struct Balance {
     cluster: Cluster,
     local: Arc<LocalCondition>,
-    // A lock, held to choose among a handful of nodes.
+    // The lock is only held while choosing among a handful of nodes.
     round: Mutex<Round>,
-    /// Clients that nobody could be named to, and the others.
+    /// Counts of failed (index 0) and successful (index 1) assignments.
     assigned: [AtomicU64; 2],
 }
 
-/// The answers to one question.
+/// Results of one poll.
 struct Round {
     at: Instant,
     others: BTreeMap<NodeId, Told>,
     sent: BTreeMap<NodeId, Sent>,
 }
 
-/// Clients that were sent to a node, and may not be among its connections yet.
+/// Clients recently assigned to a node, which its connection count may not include yet.
 #[derive(Clone, Copy, Default)]
 struct Sent {
-    /// Since the last question.
+    /// Assigned since the latest poll.
     since: usize,
-    /// Between that and the one before.
+    /// Assigned between the two latest polls.
     before: usize,
 }
 
 impl Balance {
-    /// Begins to ask; ends with the last handle.
+    /// Starts polling. The task exits when the last handle is dropped.
     pub(crate) fn start(cluster: &Cluster, local: Arc<LocalCondition>) -> Arc<Self> {
         let nothing = Round { at: Instant::now(), others: BTreeMap::new(), sent: BTreeMap::new() };
         let this = Arc::new(Self {
@@ -74,7 +75,7 @@ impl Balance {
         this
     }
 
-    /// The best instance for one more client; `None`: there is none that takes any.
+    /// Picks the best instance for a new client. Returns `None` if no node accepts clients.
     pub fn assign(&self) -> Option<Instance> {
         let me = self.cluster.node();
         let own = self.local.told();
@@ -103,7 +104,7 @@ impl Balance {
         }
     }
 
-    /// How all nodes are that have answered lately, this one among them.
+    /// Returns the condition of this node and of all nodes that replied recently.
     pub(crate) fn conditions(&self) -> BTreeMap<NodeId, Told> {
         let round = self.round.lock();
         let fresh = round.at.elapsed() < FRESH_FOR;
@@ -113,7 +114,7 @@ impl Balance {
         all
     }
 
-    /// How often an instance could be named, and how often none.
+    /// Returns the counts of failed and successful assignments, by metric label.
     pub fn assigned(&self) -> [(&'static str, u64); 2] {
         let read = |named: bool| self.assigned[usize::from(named)].load(Ordering::Relaxed);
         [("none", read(false)), ("named", read(true))]

@@ -1,7 +1,8 @@
-//! Who may not play: players and networks, banned by operators and admins.
+//! Bans of players and networks by operators and admins.
 //!
-//! The log decides it (`raft/machine/src/bans.rs`): a banned session can't be opened through any node, and one that is open ends
-//! on its node at once. What needs no session, as the REST API, looks at this node's replica with each request.
+//! The state machine enforces bans (`raft/machine/src/bans.rs`): no node can open a banned session, and open ones are
+//! closed immediately. Code that needs no session, such as the REST API, checks this node's state machine on each
+//! request.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -18,12 +19,13 @@ use crate::records::Records;
 use crate::system::random;
 use crate::text::time::zulu;
 
-/// A network with more addresses than one with so many bits is refused: it would be half a continent, or a slip.
+/// Minimum prefix length of a banned network, for IPv4 and IPv6. A wider network would cover a huge region and is
+/// probably a mistake.
 const BITS_MIN: (u8, u8) = (8, 16);
-/// Longest time of a ban that ends: whoever wants more wants one that doesn't.
+/// Maximum duration of a temporary ban. Use a permanent ban for anything longer.
 pub(crate) const BAN_LONGEST: Duration = Duration::from_secs(100 * 365 * 86_400);
 
-/// The ban that keeps a player out, or nobody in particular from where he comes.
+/// Returns the active ban on the player or, failing that, on the IP address.
 pub(crate) fn find(
     cluster: &Cluster,
     player: Option<PlayerId>,
@@ -38,35 +40,35 @@ pub(crate) fn find(
     cluster.read(|_, records| look(records)).value
 }
 
-/// What is to be done to somebody.
+/// A request to ban a player or network.
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
-    /// Who.
+    /// The player or network to ban.
     pub(crate) whom: Banned,
-    /// For how long; `None`: until somebody lifts it.
+    /// Duration of the ban. `None` means until it is lifted.
     pub(crate) lasts: Option<Duration>,
-    /// Why.
+    /// Reason for the ban.
     pub(crate) reason: String,
-    /// Who says so.
+    /// Name of the operator or admin who issues the ban.
     pub(crate) by: String,
 }
 
-/// Why nobody was banned.
+/// Error returned when a ban is not applied.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotBanned {
-    /// Too many people are there.
-    #[error("{0} is too wide: at least /{a} for IPv4 and /{b} for IPv6", a = BITS_MIN.0, b = BITS_MIN.1)]
+    /// The network is too large.
+    #[error("{0} is too wide: the prefix must be at least /{a} for IPv4 and /{b} for IPv6", a = BITS_MIN.0, b = BITS_MIN.1)]
     TooWide(Network),
-    /// Nobody reads that much.
+    /// The reason or the issuer's name is too long.
     #[error("the reason is too long: at most {BAN_TEXT_BYTES_MAX} bytes")]
     TooLong,
-    /// The log has not taken it.
+    /// The Raft proposal failed.
     #[error(transparent)]
     Proposal(#[from] ProposeError),
 }
 
 impl NotBanned {
-    /// For programs.
+    /// Returns the machine-readable error code.
     pub(crate) fn code(&self) -> &'static str {
         match self {
             Self::TooWide(_) => "NETWORK_TOO_WIDE",
@@ -76,13 +78,13 @@ impl NotBanned {
         }
     }
 
-    /// Whether it can only be done after the cluster's upgrade.
+    /// Whether the ban was rejected because the cluster's feature level is too low.
     pub(crate) fn is_of_level(&self) -> bool {
         matches!(self, Self::Proposal(ProposeError::Rejected(Rejection::NotEverywhere)))
     }
 }
 
-/// Bans somebody; says how many of his sessions that has ended.
+/// Bans a player or network. Returns the number of sessions closed.
 pub(crate) async fn put(cluster: &Cluster, order: Order) -> Result<u32, NotBanned> {
     let Order { whom, lasts, reason, by } = order;
     if let Banned::Network(network) = whom {
@@ -102,7 +104,7 @@ pub(crate) async fn put(cluster: &Cluster, order: Order) -> Result<u32, NotBanne
     Ok(cluster.propose(ban, None).await?.reply.sessions)
 }
 
-/// Lets somebody play again; says whether he was banned.
+/// Lifts a ban. Returns whether the player or network was banned.
 pub(crate) async fn lift(cluster: &Cluster, whom: Banned) -> Result<bool, ProposeError> {
     let now = WallTime(random::wall_ms());
     let was = cluster.read(|_, records| BansView::of(records).get(whom, now).is_some()).value;
@@ -110,13 +112,13 @@ pub(crate) async fn lift(cluster: &Cluster, whom: Banned) -> Result<bool, Propos
     Ok(was)
 }
 
-/// Some of the bans that hold.
+/// A page of active bans.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[schema(as = Bans)]
 pub(crate) struct Bans {
     /// Networks first, then players by id.
     pub(crate) bans: Vec<BanRow>,
-    /// Whether there are more: ask for those behind the last one.
+    /// Whether there are more bans. To get them, request the bans after the last one.
     pub(crate) more: bool,
 }
 
@@ -128,23 +130,23 @@ pub(crate) struct BanRow {
     /// The banned player's id; null for a network.
     #[schema(required = true)]
     pub(crate) player_id: Option<String>,
-    /// What he is called, if that is known now.
+    /// The player's name, if it is currently available.
     #[schema(required = true)]
     pub(crate) player_name: Option<String>,
     /// The banned network; null for a player.
     #[schema(required = true)]
     pub(crate) network: Option<String>,
     pub(crate) reason: String,
-    /// Who has said so.
+    /// Name of the operator or admin who issued the ban.
     pub(crate) by: String,
     pub(crate) since: String,
-    /// Null: until somebody lifts it.
+    /// Expiry time; null if the ban lasts until it is lifted.
     #[schema(required = true)]
     pub(crate) until: Option<String>,
 }
 
 impl BanRow {
-    /// A ban as people read it.
+    /// Converts a ban for display.
     pub(crate) fn new(whom: Banned, ban: &Ban, name: Option<String>) -> Self {
         let (player_id, network) = match whom {
             Banned::Player(player) => (Some(player.to_string()), None),
@@ -161,13 +163,13 @@ impl BanRow {
         }
     }
 
-    /// Who it is.
+    /// Returns the banned player's id or the banned network.
     pub(crate) fn whom(&self) -> &str {
         self.player_id.as_deref().or(self.network.as_deref()).unwrap_or_default()
     }
 }
 
-/// Lists bans, from behind this one on.
+/// Lists up to `limit` active bans, starting after `after`.
 pub(crate) async fn list(
     cluster: &Cluster,
     records: &dyn Records,
@@ -183,7 +185,7 @@ pub(crate) async fn list(
         Banned::Player(player) => Some(*player),
         Banned::Network(_) => None,
     };
-    // A list without names is still one.
+    // The list is still useful if the names cannot be loaded.
     let names = records.names(found.iter().filter_map(player).collect()).await.unwrap_or_default();
     let row = |it: &(Banned, Ban)| {
         let name = player(it).and_then(|player| names.get(&player)).map(ToString::to_string);

@@ -1,12 +1,13 @@
-//! Battles: the seam to whatever knows the rules, the built-in rules, and the shapes clients see.
+//! Battles: the engine interface, the built-in rules, and the data sent to clients.
 //!
-//! [`engine`] is the seam: a battle is a deterministic state machine advanced by numbered inputs.
-//! [`builtin`] implements it for game data read by [`pack`]. [`view`], [`message`] and [`delta`] are
-//! what clients get; [`team`] and [`selection`] check what clients send. All of this is free of
-//! clocks, chance and IO (reading a pack at start excepted): whoever calls brings time and seed.
-//! [`rulesets`] says who meets whom, and with which teams.
-//! [`studio`] plays the rules that a studio brings, in processes of their own.
-//! [`host`] plays the battles seen by this node as [`replica`]s, on threads of its own.
+//! [`engine`] defines the interface: a battle is a deterministic state machine advanced by numbered inputs. [`builtin`]
+//! implements it for game data loaded by [`pack`]. [`view`], [`message`] and [`delta`] define what clients receive, and
+//! [`team`] and [`selection`] validate what they send. None of this code uses clocks, randomness or I/O, except to load
+//! a pack at startup. The caller supplies the time and the seed.
+//!
+//! * [`rulesets`] defines which players are matched, and which teams are allowed.
+//! * [`studio`] runs scripted rules in separate processes.
+//! * [`host`] runs this node's battles as [`replica`]s, on dedicated threads.
 
 pub mod builtin;
 pub(crate) mod clocks;

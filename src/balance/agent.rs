@@ -1,15 +1,15 @@
-//! HAProxy's agent check: a line for each connection that says how much this node takes.
+//! HAProxy agent check: answers each connection with one line that reports this node's capacity.
 //!
-//! | The node | The line | What HAProxy does |
+//! | Node state | Line | Effect in HAProxy |
 //! |---|---|---|
-//! | serves | `ready up 75%` | sends it its share, 75 % of its `weight` |
-//! | is full | `ready up 0%` | sends it nobody new |
-//! | starts, or has no majority, for longer than an election | `down#unhealthy` | sends it nobody |
-//! | stops, or was removed | `drain` | sends it nobody new; who is there stays |
+//! | serving | `ready up 75%` | uses 75 % of the node's `weight` |
+//! | full | `ready up 0%` | sends no new clients |
+//! | starting, or without a quorum for longer than an election | `down#unhealthy` | sends no traffic |
+//! | stopping or removed | `drain` | sends no new clients, and keeps existing connections |
 //!
-//! The words stay in force at HAProxy until others come, so all of them are said each time: `ready` ends a `drain`,
-//! `up` ends a `down`. Nobody is read: what a client sends is thrown away. At most [`CHECKS_MAX`] are served at once,
-//! each for at most [`PATIENCE`]; one more is closed.
+//! HAProxy keeps each state until it is overridden, so the line always has all keywords: `ready` cancels `drain`, and
+//! `up` cancels `down`. Input from the client is discarded. At most [`CHECKS_MAX`] checks are served concurrently, each
+//! for at most [`PATIENCE`]. Further connections are closed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,16 +23,16 @@ use tracing::{debug, info};
 
 use crate::health::{Condition, Health};
 
-/// Checks that are answered at once.
+/// Maximum number of concurrent checks.
 pub(crate) const CHECKS_MAX: usize = 64;
-/// How long one may take.
+/// Timeout for one check.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// What is thrown away of what a client sends, bytes: HAProxy's `agent-send` has at most a line.
+/// Maximum number of bytes read and discarded from a client. HAProxy's `agent-send` is at most one line.
 pub(crate) const THROWN_AWAY_MAX: u64 = 1_024;
-/// Pause after a failed accept: out of file descriptors, most often.
+/// Delay after a failed accept, which usually means that file descriptors have run out.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// What is said of a node in this condition; `None`: it is starting, and has none yet.
+/// Returns the agent check line for a condition. `None` means that the node is still starting.
 pub fn line(now: Option<Condition>) -> String {
     match now {
         Some(it) if it.health == Health::Healthy => format!("ready up {}%\n", it.left()),
@@ -41,31 +41,31 @@ pub fn line(now: Option<Condition>) -> String {
     }
 }
 
-/// Answers for as long as it is let.
+/// Serves agent checks until the future is dropped.
 pub async fn serve(listener: TcpListener, line: impl Fn() -> String) {
     let places = Arc::new(Semaphore::new(CHECKS_MAX));
     match listener.local_addr() {
-        Ok(address) => info!(%address, "HAProxy's agent checks are answered"),
-        Err(error) => debug!(%error, "the agent's listener has no address"),
+        Ok(address) => info!(%address, "listening for HAProxy agent checks"),
+        Err(error) => debug!(%error, "cannot get the address of the agent check listener"),
     }
     loop {
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(error) => {
-                seldom!(warn, error; %error, "an agent check could not be accepted");
+                seldom!(warn, error; %error, "failed to accept an agent check");
                 sleep(ACCEPT_PAUSE).await;
                 continue;
             }
         };
         let Ok(place) = places.clone().try_acquire_owned() else {
-            debug!(%from, "too many agent checks at once, this one is closed");
+            debug!(%from, "too many concurrent agent checks; closing the connection");
             continue;
         };
         let line = line();
         tokio::spawn(async move {
             let _place = place;
             if !matches!(timeout(PATIENCE, answer(stream, &line)).await, Ok(Ok(()))) {
-                debug!(%from, "an agent check was not answered");
+                debug!(%from, "failed to respond to an agent check");
             }
         });
     }
@@ -74,7 +74,7 @@ pub async fn serve(listener: TcpListener, line: impl Fn() -> String) {
 async fn answer(mut stream: TcpStream, line: &str) -> std::io::Result<()> {
     stream.write_all(line.as_bytes()).await?;
     stream.shutdown().await?;
-    // A connection that is closed with something unread is reset, and the line may be lost with it.
+    // Closing a connection with unread data resets it, and the client could lose the line.
     let mut rest = stream.take(THROWN_AWAY_MAX);
     tokio::io::copy(&mut rest, &mut tokio::io::sink()).await?;
     Ok(())
@@ -116,11 +116,11 @@ mod tests {
         let mut held = Vec::new();
         for _ in 0..CHECKS_MAX {
             let mut stream = TcpStream::connect(address).await.unwrap();
-            assert_eq!(said(&mut stream).await, "drain\n", "the line comes whatever is sent");
+            assert_eq!(said(&mut stream).await, "drain\n", "the line is sent regardless of input");
             held.push(stream);
         }
         let mut one_more = TcpStream::connect(address).await.unwrap();
-        assert_eq!(said(&mut one_more).await, "", "there is no place for it");
+        assert_eq!(said(&mut one_more).await, "", "the connection limit is reached");
         let served = async {
             loop {
                 let mut stream = TcpStream::connect(address).await.unwrap();
@@ -130,7 +130,7 @@ mod tests {
                 sleep(Duration::from_millis(20)).await;
             }
         };
-        timeout(10 * PATIENCE, served).await.expect("places become free by themselves");
+        timeout(10 * PATIENCE, served).await.expect("permits are released after the timeout");
         serving.abort();
     }
 

@@ -1,21 +1,21 @@
-//! The choice among nodes: a function of what they say.
+//! Node selection, as a pure function of the nodes' reported conditions.
 
 use serverv2_machine::NodeId;
 
 use crate::health::Condition;
 
-/// A node that may be named.
+/// A node to which a client may be assigned.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Candidate {
     pub(super) id: NodeId,
-    /// Whether it is the one that is asked: the client has reached it already.
+    /// Whether this is the node handling the request, which the client has already reached.
     pub(super) is_asked: bool,
     pub(super) condition: Condition,
-    /// Clients on their way there.
+    /// Clients assigned to the node that may not have connected yet.
     pub(super) coming: usize,
 }
 
-/// Where one more client costs least; among equals the node that is asked, then the one with the lowest id.
+/// Returns the node where one more client costs least. Ties go to the local node, then to the lowest id.
 pub(super) fn best(candidates: impl Iterator<Item = Candidate>) -> Option<NodeId> {
     let takers = candidates.filter(|it| it.condition.takes_more());
     let cheapest = takers.min_by(|a, b| {
@@ -32,7 +32,8 @@ mod tests {
     use crate::health::condition::testing::with;
     use crate::health::{Condition, Health};
 
-    /// The place of the best of these nodes, of which the second is asked; the last number of each is on its way.
+    /// Returns the index of the best node. Each entry is a condition and a count of pending clients. The second node is
+    /// the local one.
     fn best_of(nodes: &[(Condition, usize)]) -> Option<usize> {
         let candidates = nodes.iter().enumerate().map(|(at, (condition, coming))| Candidate {
             id: NodeId(at as u64),
@@ -50,9 +51,9 @@ mod tests {
         let busy = [(with(10, 30.0), 0), (with(10, 60.0), 0), (with(10, 90.0), 0)];
         assert_eq!(best_of(&busy), Some(0));
         let both = [(with(9, 80.0), 0), (with(20, 10.0), 0), (with(30, 0.0), 0)];
-        assert_eq!(best_of(&both), Some(1), "neither the emptiest nor the most idle");
+        assert_eq!(best_of(&both), Some(1), "neither the fewest connections nor the lowest load");
         let larger = Condition { connections_max: 1_000, ..with(40, 0.0) };
-        assert_eq!(best_of(&[(larger, 0), (with(9, 0.0), 0)]), Some(0), "room is what counts");
+        assert_eq!(best_of(&[(larger, 0), (with(9, 0.0), 0)]), Some(0), "free capacity decides");
     }
 
     #[test]
@@ -81,6 +82,6 @@ mod tests {
         assert_eq!(best_of(&[stopping, starting, (with(100, 0.0), 0)]), None);
         assert_eq!(best_of(&[]), None);
         let sent = (with(0, 0.0), 1_000);
-        assert_eq!(best_of(&[stopping, sent]), Some(1), "whoever asks for nothing fills no node");
+        assert_eq!(best_of(&[stopping, sent]), Some(1), "pending clients alone never make a node full");
     }
 }

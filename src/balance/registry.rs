@@ -1,9 +1,8 @@
-//! The registry (`service:*`, contract 7.1): each instance says where it is and how it is, for whoever
-//! looks from outside. Nothing here is read for a decision of the game.
+//! Service registry in Redis (`service:*`, contract 7.1). Each instance publishes its address and condition for
+//! external services. The server never bases a game decision on it.
 //!
-//! All that an instance says is written again each [`HEARTBEAT`], so that it is there again soon after a
-//! `FLUSHALL` or a restart of Redis. What is not written any more expires; ids without an instance are removed
-//! by those that live.
+//! An instance rewrites its whole entry every [`HEARTBEAT`], so the entry reappears soon after a `FLUSHALL` or a Redis
+//! restart. Entries that are no longer refreshed expire, and the running instances remove their ids from the set.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -16,25 +15,25 @@ use tracing::{debug, info};
 use crate::health::{Condition, Health, Instance, LocalCondition};
 use crate::redis::{Operation, Redis, RedisError, keys};
 
-/// How often an instance says how it is.
+/// Interval between refreshes of the entry.
 const HEARTBEAT: Duration = Duration::from_secs(2);
-/// How often it is looked whether it is otherwise than it said.
+/// Interval between checks for a change in health.
 const LOOK: Duration = Duration::from_millis(250);
-/// How long what it said is kept.
+/// Time to live of an entry.
 const SILENCE: Duration = Duration::from_secs(120);
-/// How often ids without an instance are removed.
+/// Interval between removals of expired instances' ids.
 const SWEEP: Duration = Duration::from_secs(60);
 
-/// What other services are told of it beside that.
+/// Metadata published with an instance's entry.
 #[derive(Clone, Debug)]
 pub struct Member {
-    /// Number of the node in its cluster.
+    /// Node id within the cluster.
     pub node: u64,
-    /// The cluster's name.
+    /// Cluster name.
     pub cluster: String,
 }
 
-/// An instance that says how it is until it leaves.
+/// An instance's registration, which is refreshed until it leaves.
 pub struct Registration {
     redis: Redis,
     id: String,
@@ -42,18 +41,18 @@ pub struct Registration {
 }
 
 impl Registration {
-    /// Begins to say how it is.
+    /// Registers the instance and starts the heartbeat task.
     pub fn start(redis: Redis, member: Member, local: Arc<LocalCondition>) -> Self {
         let id = local.instance().id.clone();
         let keeping = tokio::spawn(keep(redis.clone(), member, local));
         Self { redis, id, keeping }
     }
 
-    /// Takes this instance out, if Redis is there.
+    /// Stops the heartbeat and, if Redis is reachable, removes the instance's entry.
     pub async fn leave(&self) {
         self.keeping.abort();
         if let Err(error) = remove(&self.redis, &self.id).await {
-            debug!(%error, "the registry was not told that this instance goes");
+            debug!(%error, "failed to remove this instance from the registry");
         }
     }
 }
@@ -75,18 +74,18 @@ async fn keep(redis: Redis, member: Member, local: Arc<LocalCondition>) {
         if due {
             match write(&redis, &member, local.instance(), now).await {
                 Ok(()) => said = Some((Instant::now(), now.health)),
-                Err(error) => debug!(%error, "the registry was not told of this instance"),
+                Err(error) => debug!(%error, "failed to update this instance in the registry"),
             }
         }
         if swept.elapsed() >= SWEEP {
             swept = Instant::now();
             if let Err(error) = sweep(&redis).await {
-                debug!(%error, "the registry was not swept");
+                debug!(%error, "failed to sweep the registry");
             }
         }
         tokio::select! {
             () = sleep(LOOK) => {}
-            // A Redis that has come back may know nothing.
+            // Redis may have lost its data while it was unreachable.
             _ = presence.changed() => said = None,
         }
     }
@@ -112,7 +111,7 @@ async fn write(
     hash.arg("load").arg(format!("{:.1}", now.load));
     hash.arg("metadata").arg(metadata.to_string()).ignore();
     hash.cmd("EXPIRE").arg(&key).arg(SILENCE.as_secs()).ignore();
-    // The set is in another slot: a round trip of its own.
+    // The set is in another hash slot, so it needs a separate round trip.
     let () = redis.pipe(Operation::Registry, &hash).await?;
     let set = keys::instances(redis.prefix());
     redis.call(Operation::Registry, cmd("SADD").arg(set).arg(&it.id)).await
@@ -126,7 +125,7 @@ async fn sweep(redis: &Redis) -> Result<(), RedisError> {
         let key = keys::instance(redis.prefix(), &id);
         let lives: bool = redis.call(Operation::Registry, cmd("EXISTS").arg(key)).await?;
         if !lives {
-            info!(instance = id, "an instance is gone from the registry");
+            info!(instance = id, "removing an expired instance from the registry");
             let () = redis.call(Operation::Registry, cmd("SREM").arg(&set).arg(&id)).await?;
         }
     }

@@ -1,12 +1,12 @@
-//! The battle rules that come with the server: everything contract 5.2 to 5.9 shows on the wire,
-//! without the scripting language of the studio's engine.
+//! The built-in battle rules. They implement the wire behaviour of contract 5.2 to 5.9, without the scripting language
+//! of the original engine.
 //!
-//! A battle is advanced by calls that carry their time and the number of their input; it never reads
-//! a clock and draws only from the call's own stream, so equal inputs give equal messages everywhere.
-//! No choice, team or id a client can send makes it panic: what can't be is a [`Verdict`] or a
-//! [`SetupError`]. What the contract leaves open is decided in the file it concerns.
+//! Each call that advances a battle carries its time and input number. A battle never reads a clock and only uses the
+//! call's own random stream, so equal inputs produce equal messages on every node. No choice, team or id from a client
+//! can cause a panic: invalid input yields a [`Verdict`] or a [`SetupError`]. Behaviour that the contract leaves open
+//! is documented in the relevant file.
 //!
-//! Effects and marks of a pack are ignored: abilities and emblems show, and do nothing.
+//! A pack's effects and marks are ignored: abilities and emblems are displayed but have no effect.
 
 mod damage;
 mod legality;
@@ -38,20 +38,20 @@ use super::team;
 use super::team::gate::TeamFormat;
 use super::view::{BattleView, MarkView, Phase, Status, View};
 
-/// Makes battles of the built-in rules and one pack.
+/// Engine that creates battles with the built-in rules and one pack.
 pub struct BuiltinEngine {
     pack: Arc<Pack>,
     reference: PackRef,
 }
 
 impl BuiltinEngine {
-    /// The rules with this pack.
+    /// Creates an engine for `pack`.
     pub fn new(pack: Arc<Pack>) -> Self {
         let reference = pack.reference();
         Self { pack, reference }
     }
 
-    /// What battles of this engine are pinned to.
+    /// Returns the pack reference to which this engine's battles are pinned.
     pub fn reference(&self) -> &PackRef {
         &self.reference
     }
@@ -71,19 +71,19 @@ impl BuiltinEngine {
     ) -> Result<Side, SetupError> {
         let refuse = |reason: &str| SetupError(format!("team of player {seat}: {reason}"));
         let player = &setup.players[seat.index()];
-        let payload = serde_json::from_str(&player.team).map_err(|_| refuse("not JSON"))?;
+        let payload = serde_json::from_str(&player.team).map_err(|_| refuse("not valid JSON"))?;
         let team = team::read(Some(&payload), &mut || random.id());
         let mut team = team.map_err(|error| refuse(&error.to_string()))?;
         if team.id != player.player {
-            return Err(refuse("of another player"));
+            return Err(refuse("belongs to another player"));
         }
-        // Both teams share one map of ids; the younger ticket's pets give way.
+        // Pet ids must be unique across both teams. On a clash, the newer ticket's pet gets a new id.
         for pet in &mut team.team {
             while !taken.insert(pet.id) {
                 pet.id = random.id();
             }
         }
-        Side::new(team, &self.pack, random).ok_or_else(|| refuse("not of this pack"))
+        Side::new(team, &self.pack, random).ok_or_else(|| refuse("uses content that is not in this pack"))
     }
 }
 
@@ -98,7 +98,7 @@ impl BattleEngine for BuiltinEngine {
 
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError> {
         if !self.pack.is(&setup.pack) {
-            return Err(SetupError(format!("{} is not {}", self.reference, setup.pack)));
+            return Err(SetupError(format!("the engine's pack is {}, but the battle needs {}", self.reference, setup.pack)));
         }
         let mut random = Stream::new(&setup.seed, 0);
         let battle_id = random.id();
@@ -123,7 +123,7 @@ impl BattleEngine for BuiltinEngine {
     }
 }
 
-/// One battle of the built-in rules.
+/// A battle under the built-in rules.
 struct BuiltinBattle {
     pack: Arc<Pack>,
     seed: [u8; 16],
@@ -131,19 +131,19 @@ struct BuiltinBattle {
     status: Status,
     phase: Phase,
     turn: u32,
-    /// Number of the next message.
+    /// Sequence id of the next message.
     next_sequence: u64,
     sides: [Side; 2],
     asked: [Option<Ask>; 2],
     chosen: [Option<Choice>; 2],
     clocks: Clocks,
     outcome: Option<Outcome>,
-    /// Of the battlefield: the built-in rules put none there.
+    /// Battlefield marks. Always empty, because the built-in rules create none.
     no_marks: Arc<[MarkView]>,
 }
 
 impl BuiltinBattle {
-    /// Who is asked and has not chosen.
+    /// Returns the seats that have been prompted and have not chosen yet.
     fn pending(&self) -> impl Iterator<Item = Seat> {
         let waits =
             |seat: &Seat| self.asked[seat.index()].is_some() && self.chosen[seat.index()].is_none();
@@ -154,7 +154,8 @@ impl BuiltinBattle {
         Step { sink, random: Stream::new(&self.seed, call.input) }
     }
 
-    /// Makes the choice of everyone whose time is over.
+    /// Handles expired clocks: ends the battle if a player's total time has run out, and otherwise chooses for each
+    /// player whose turn time has.
     fn time_out(&mut self, step: &mut Step<'_>) {
         if let Some(loser) = self.clocks.loser() {
             let winner = Some(loser.opponent());

@@ -1,4 +1,4 @@
-//! What passes as a token, and all that must not.
+//! Tests for which tokens are accepted and rejected.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ fn keys(secret: &str) -> TokenKeys {
     TokenKeys::new(&Secret::new(secret), None)
 }
 
-/// Signed by whoever knows the secret, with any header.
+/// Builds a token signed with `secret`, with an arbitrary header.
 fn token(secret: &str, header: &Value, claims: &Value) -> String {
     crypto::install();
     let part = |value: &Value| base64url(value.to_string().as_bytes());
@@ -137,7 +137,7 @@ fn no_other_algorithm_and_no_other_secret_is_accepted() {
     ] {
         let text = token("secret", &json!({"alg": alg, "typ": "JWT"}), &access());
         assert_eq!(keys.access(&text, NOW_MS), Err(BadToken), "{alg}");
-        // Nor without a signature.
+        // The token is also rejected without its signature.
         let (message, _) = text.rsplit_once('.').unwrap();
         assert_eq!(keys.access(&format!("{message}."), NOW_MS), Err(BadToken), "{alg}");
     }
@@ -169,11 +169,11 @@ fn a_token_that_says_too_little_or_the_wrong_thing_is_refused() {
         let text = token("secret", &hs256(), &claims);
         assert_eq!(keys.access(&text, NOW_MS), Err(BadToken), "{claims}");
     }
-    // The access token that all of them were made from is no refresh token.
+    // The unmodified access token is valid, but not as a refresh token.
     let text = token("secret", &hs256(), &access());
     assert!(keys.access(&text, NOW_MS).is_ok());
     assert_eq!(keys.refresh(&text, NOW_MS), Err(BadToken));
-    // Claims that others may have added, and an expiry at the end of time, do no harm.
+    // Extra claims, missing optional claims and the maximum expiry are accepted.
     for claims in [
         changed("aud", json!("others")),
         changed("iss", json!(["others"])),
@@ -220,8 +220,7 @@ fn a_huge_token_is_not_looked_at() {
 }
 
 proptest! {
-    /// No byte of a token can be changed. Only the last digit of the signature has bits that say nothing;
-    /// those are refused too.
+    /// Changing any byte invalidates a token. This includes the unused bits in the last character of the signature.
     #[test]
     fn a_token_that_was_tampered_with_is_refused(place in any::<usize>(), byte in 1..=127u8) {
         let keys = keys("secret");

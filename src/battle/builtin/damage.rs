@@ -1,31 +1,32 @@
-//! How much a hit takes (contract 5.9, with what it leaves open decided here).
+//! Damage calculation (contract 5.9). Details that the contract leaves open are decided here.
 //!
-//! Only the four basic float operations and flooring are used, in a fixed order, so every machine
-//! comes to the same number.
+//! Only the four basic floating-point operations and `floor` are used, in a fixed order, so every host computes the
+//! same result.
 
-/// Everything a hit's damage depends on.
+/// Inputs of the damage formula.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Hit {
-    /// Of the *target*: the existing server reckons so, and clients show its numbers.
+    /// The formula uses the *target's* level, as the Node server does, so that clients show the same numbers.
     pub(super) target_level: u32,
     pub(super) power: u32,
     pub(super) attack: f64,
     pub(super) defence: f64,
-    /// Factor of the element chart.
+    /// Multiplier from the element chart.
     pub(super) element: f64,
-    /// Skill and user have the same element.
+    /// Whether the skill and its user have the same element.
     pub(super) same_element: bool,
     pub(super) critical: bool,
-    /// Percent of the full damage, 85 to 100.
+    /// Percentage of the full damage, 85 to 100.
     pub(super) spread_percent: u32,
 }
 
-/// The least percent of full damage that a hit does.
+/// Minimum damage of a hit, as a percentage of the full damage.
 pub(super) const SPREAD_LEAST: u32 = 85;
-/// Full damage.
+/// Maximum damage of a hit, as a percentage of the full damage.
 pub(super) const SPREAD_MOST: u32 = 100;
 
-/// At least 1 unless the elements leave nothing, and not capped by the life that is left.
+/// Returns the damage of a hit. It is at least 1 unless the element multiplier is 0, and is not capped by the remaining
+/// HP.
 pub(super) fn damage(hit: &Hit) -> u32 {
     let level = 2.0 * f64::from(hit.target_level) / 5.0 + 2.0;
     let base = (level * f64::from(hit.power) * hit.attack / hit.defence / 50.0 + 2.0).floor();
@@ -33,7 +34,7 @@ pub(super) fn damage(hit: &Hit) -> u32 {
     let critical = if hit.critical { 2.0 } else { 1.0 };
     let full = (base * hit.element * same_element * critical).floor();
     let spread = (full * f64::from(hit.spread_percent) / 100.0).floor();
-    // Out of range can't happen with a checked pack; the conversion would saturate.
+    // A validated pack keeps the value in range. Otherwise the cast would saturate.
     (spread as u32).max(u32::from(hit.element > 0.0))
 }
 

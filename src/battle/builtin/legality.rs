@@ -1,30 +1,30 @@
-//! What a player may choose now (contract 5.3).
+//! Legal choices of a player (contract 5.3).
 //!
-//! Everything that may be chosen is listed, and nothing that is not listed is taken: the existing
-//! server's looser checks are not copied. `surrender` is listed last whenever something is asked.
+//! Every legal choice is listed, and only listed choices are accepted. This is stricter than the Node server. Whenever
+//! a player is prompted, `surrender` is listed last.
 
 use serverv2_machine::{NanoId, Seat};
 
 use super::super::engine::{Selection, Verdict};
 use super::BuiltinBattle;
 
-/// What a player is asked for.
+/// Kind of choice that a player is prompted for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Ask {
     /// The turn's action.
     Action,
-    /// A living pet in place of a fainted one.
+    /// A living pet to replace a fainted one.
     Replacement,
-    /// Another pet, if he likes: he knocked one out.
+    /// An optional switch, offered after knocking out an opposing pet.
     FollowUp,
 }
 
-/// A choice that was legal when it was made, by place instead of by name.
+/// A choice that was legal when it was made. It refers to skills and pets by index instead of by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Choice {
     /// Use this skill of the active pet.
     Skill(usize),
-    /// Bring this pet of the team in.
+    /// Switch to this pet of the team.
     Switch(usize),
     /// Pass.
     Nothing,
@@ -33,7 +33,7 @@ pub(super) enum Choice {
 }
 
 impl BuiltinBattle {
-    /// Everything this player may choose now, in the contract's order; empty if nothing is asked.
+    /// Returns the player's legal choices in the contract's order. Empty if the player is not prompted.
     pub(super) fn choices(&self, seat: Seat) -> Vec<Choice> {
         let Some(ask) = self.asked[seat.index()] else { return Vec::new() };
         let side = &self.sides[seat.index()];
@@ -60,7 +60,7 @@ impl BuiltinBattle {
         choices
     }
 
-    /// The choice as clients name it.
+    /// Converts a choice to its wire form.
     pub(super) fn selection(&self, seat: Seat, choice: Choice) -> Selection {
         let side = &self.sides[seat.index()];
         match choice {
@@ -74,7 +74,8 @@ impl BuiltinBattle {
         }
     }
 
-    /// Finds a client's choice among what may be chosen. The target is not compared: the skill's counts.
+    /// Matches a client's selection against the legal choices. The submitted target is ignored in favour of the skill's
+    /// own.
     pub(super) fn find_choice(&self, seat: Seat, selection: &Selection) -> Result<Choice, Verdict> {
         let side = &self.sides[seat.index()];
         let wanted = match selection {

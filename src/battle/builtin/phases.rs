@@ -1,7 +1,7 @@
-//! How a battle goes from phase to phase (contract 5.7), and what is told at each step.
+//! Phase transitions of a battle (contract 5.7), and the messages emitted at each step.
 //!
-//! A message is emitted after the state is what the message says, and before anything else changes:
-//! clients patch their copy with the difference and may ask at once for what they can choose.
+//! Each message is emitted right after the state change it describes and before any other change, because clients patch
+//! their copy with the delta and may immediately request their available choices.
 
 use serverv2_machine::{EndReason, Outcome, Seat};
 
@@ -14,14 +14,14 @@ use super::random::Stream;
 use super::state::RAGE_MAX;
 use super::stats::RAGE_PER_TURN;
 
-/// One advancing call: whom it tells and what it draws from.
+/// Context of one call that advances the battle: its message sink and random stream.
 pub(super) struct Step<'a> {
     pub(super) sink: &'a mut dyn Sink,
     pub(super) random: Stream,
 }
 
 impl BuiltinBattle {
-    /// Numbers a message and hands it out together with the state as it is now.
+    /// Assigns the next sequence id to an event and emits it together with the current state.
     pub(super) fn tell(&mut self, event: Event, step: &mut Step<'_>) {
         let sequence_id = self.next_sequence;
         self.next_sequence += 1;
@@ -44,13 +44,13 @@ impl BuiltinBattle {
         self.tell(Event::TurnAction { player }, step);
     }
 
-    /// Stores a choice and plays on if it was the last one waited for.
+    /// Records a player's choice and updates their clock.
     pub(super) fn choose(&mut self, seat: Seat, choice: Choice, by_timeout: bool) {
         self.chosen[seat.index()] = Some(choice);
         self.clocks.chosen(seat, by_timeout);
     }
 
-    /// Plays on if nobody is waited for any more.
+    /// Advances the battle if all prompted players have chosen.
     pub(super) fn resolve(&mut self, step: &mut Step<'_>) {
         if self.pending().next().is_some() || self.asked == [None; 2] {
             return;
@@ -89,7 +89,8 @@ impl BuiltinBattle {
         self.go_on(step);
     }
 
-    /// Switches come before skills, B's before A's; skills by priority, then speed, then A.
+    /// Returns the order of actions. Switches come before skills, and B's switch before A's. Skills are ordered by
+    /// priority, then by speed, and A wins ties.
     fn order(&self, chosen: [Option<Choice>; 2]) -> [Seat; 2] {
         let b_first = match chosen {
             [_, Some(Choice::Switch(_))] => true,
@@ -114,7 +115,7 @@ impl BuiltinBattle {
         self.tell(event, step);
     }
 
-    /// Sets a player's rage within its bounds and tells so, even if it stays what it was.
+    /// Sets a player's rage, capped at the maximum, and emits an event even if the value is unchanged.
     pub(super) fn set_rage(
         &mut self,
         seat: Seat,
@@ -129,7 +130,7 @@ impl BuiltinBattle {
         self.tell(Event::RageChange { player, pet, before, after, reason }, step);
     }
 
-    /// After a turn or a switch phase: the end, replacements, or the next turn.
+    /// Continues after a turn or a switch phase: ends the battle, prompts for replacements, or starts the next turn.
     fn go_on(&mut self, step: &mut Step<'_>) {
         let alive = self.sides.each_ref().map(|side| side.alive() > 0);
         let winner = match alive {
@@ -167,7 +168,8 @@ impl BuiltinBattle {
         }
     }
 
-    /// All named players have chosen: forced ones in the order A, B, then the bonus.
+    /// Performs the switches once all prompted players have chosen: first the forced ones (A, then B), then the
+    /// optional one.
     fn make_switches(
         &mut self,
         asked: [Option<Ask>; 2],
@@ -187,7 +189,7 @@ impl BuiltinBattle {
         self.go_on(step);
     }
 
-    /// A's surrender is read first, so if both gave up, B wins.
+    /// Ends the battle if a player surrendered. A is checked first, so B wins if both surrendered.
     fn end_by_surrender(&mut self, chosen: [Option<Choice>; 2], step: &mut Step<'_>) -> bool {
         let gave_up = |seat: &Seat| chosen[seat.index()] == Some(Choice::Surrender);
         let Some(loser) = Seat::BOTH.into_iter().find(gave_up) else { return false };

@@ -1,18 +1,18 @@
-//! The only source of chance in a battle.
+//! The only source of randomness in a battle.
 //!
-//! Each call of a battle has a stream of its own, made from the battle's seed and the number of the
-//! input that caused the call. Replaying the inputs replays the draws, and a call that draws more in
-//! one version than in another can't shift the draws of later calls.
+//! Each call has its own random stream, derived from the battle's seed and the number of the input that caused the
+//! call. Replaying the inputs reproduces the draws, and a version that draws more values in one call cannot shift the
+//! draws of later calls.
 
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{RngCore, SeedableRng};
 use serverv2_machine::NanoId;
 use sha2::{Digest, Sha256};
 
-/// Keeps these streams apart from anything else that is ever derived from a battle's seed.
+/// Domain separation label, which keeps these streams independent of anything else derived from a battle's seed.
 const DOMAIN: &[u8] = b"serverv2 builtin battle stream 1";
 
-/// The draws of one call.
+/// Random stream of one call.
 pub(super) struct Stream(ChaCha8Rng);
 
 impl Stream {
@@ -24,18 +24,18 @@ impl Stream {
         Self(ChaCha8Rng::from_seed(hash.finalize().into()))
     }
 
-    /// Uniform in `0..bound`; the bias is below `bound` in 2^32, which no rule here can notice.
+    /// Returns a uniform value in `0..bound`. The bias is below `bound` in 2^32, which is negligible for these rules.
     pub(super) fn below(&mut self, bound: u32) -> u32 {
         let wide = u64::from(self.0.next_u32()) * u64::from(bound);
         (wide >> 32) as u32
     }
 
-    /// Uniform in `least..=most`.
+    /// Returns a uniform value in `least..=most`.
     pub(super) fn between(&mut self, least: u32, most: u32) -> u32 {
         least + self.below(most.saturating_sub(least) + 1)
     }
 
-    /// Whether something of this chance happens.
+    /// Returns `true` with probability `chance` / `of`.
     pub(super) fn happens(&mut self, chance: u32, of: u32) -> bool {
         self.below(of) < chance
     }
@@ -67,7 +67,7 @@ mod tests {
     fn the_first_draws_never_change() {
         let mut stream = Stream::new(&[7; 16], 3);
         let draws: Vec<u32> = (0..6).map(|_| stream.below(1000)).collect();
-        // Other numbers would replay every recorded battle differently.
+        // Different values would change the replay of every recorded battle.
         assert_eq!(draws, [101, 392, 365, 84, 882, 813]);
     }
 

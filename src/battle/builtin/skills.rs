@@ -1,7 +1,7 @@
-//! One use of one skill (contract 5.7, step 6).
+//! Execution of a skill (contract 5.7, step 6).
 //!
-//! Draws, in this order: accuracy, number of hits, then for each hit critical and spread. What is
-//! certain is not drawn.
+//! Random values are drawn in this order: accuracy, number of hits, then critical and spread for each hit. Nothing is
+//! drawn for an outcome that is certain.
 
 use serverv2_machine::Seat;
 
@@ -14,9 +14,9 @@ use super::damage::{Hit, SPREAD_LEAST, SPREAD_MOST, damage};
 use super::phases::Step;
 use super::stats::{ACCURACY, CRIT_RATE, EVASION};
 
-/// What having hit gives, once per use.
+/// Rage gained for hitting, once per skill use.
 const RAGE_FOR_HITTING: u32 = 15;
-/// What losing all life at once would give; a part of it for a part of the life.
+/// Rage gained for losing all HP in one hit. Less damage gives a proportional amount.
 const RAGE_FOR_LIFE: u64 = 49;
 
 impl BuiltinBattle {
@@ -66,7 +66,7 @@ impl BuiltinBattle {
         self.tell(Event::SkillUseEnd { user: user_id }, step);
     }
 
-    /// All hits of a damaging skill that reached its target.
+    /// Applies all hits of a damaging skill that passed its accuracy check.
     fn hit(&mut self, seat: Seat, target_seat: Seat, skill: &Skill, step: &mut Step<'_>) {
         let hits = match skill.multihit {
             Multihit::Fixed(hits) => hits,
@@ -133,7 +133,7 @@ impl BuiltinBattle {
     }
 }
 
-/// Rolls accuracy, in parts of a million: three percentages multiplied.
+/// Rolls for accuracy. The probability is the product of three percentages, in parts per million.
 fn reaches(skill: &Skill, step: &mut Step<'_>) -> bool {
     let evaded = 100_u32.saturating_sub(EVASION);
     skill.sure_hit || step.random.happens(skill.accuracy * ACCURACY * evaded, 1_000_000)

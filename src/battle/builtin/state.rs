@@ -1,7 +1,7 @@
-//! Players, pets and skills of one battle, and what each viewer sees of them (contract 5.4, 5.5).
+//! Players, pets and skills of a battle, and each viewer's view of them (contract 5.4, 5.5).
 //!
-//! What clients see is kept ready in shared parts, so that a view is made by counting references.
-//! Hidden information lives only here: [`Side::view`] is the one place that lets it out.
+//! The parts of a view are precomputed and shared, so building a view mostly clones `Arc`s. Hidden information exists
+//! only in this module, and only [`Side::view`] exposes it.
 
 use std::sync::Arc;
 
@@ -17,24 +17,24 @@ use super::super::view::{
 use super::random::Stream;
 use super::stats::{self, ACCURACY, CRIT_RATE, EVASION, RAGE_PER_TURN, Stats};
 
-/// Rage at the start.
+/// Initial rage.
 const RAGE_START: u32 = 20;
-/// Most rage a player can have.
+/// Maximum rage of a player.
 pub(super) const RAGE_MAX: u32 = 100;
 
-/// One player with his team.
+/// A player and their team.
 pub(super) struct Side {
     pub(super) player: PlayerId,
     name: Arc<str>,
     pub(super) rage: u32,
     pub(super) active: usize,
     pub(super) team: Vec<Pet>,
-    /// Knocked out a pet of the other side this turn.
+    /// Whether this side knocked out an opposing pet this turn.
     pub(super) scored: bool,
     unmodified: Arc<ModifierState>,
 }
 
-/// One pet in battle or on the bench.
+/// A pet, either active or on the bench.
 pub(super) struct Pet {
     pub(super) id: NanoId,
     name: Arc<str>,
@@ -43,9 +43,9 @@ pub(super) struct Pet {
     pub(super) level: u32,
     pub(super) hp: u32,
     pub(super) stats: Stats,
-    /// In the order in which they are listed.
+    /// Skills in display order.
     pub(super) skills: Vec<PetSkill>,
-    /// Has been in battle, so the opponent may see it.
+    /// Whether the pet has been active, which reveals it to the opponent.
     appeared: bool,
     marks: Arc<[MarkView]>,
     stats_view: Arc<StatsView>,
@@ -53,7 +53,7 @@ pub(super) struct Pet {
     skills_shown: Arc<[SkillView]>,
 }
 
-/// One skill of one pet.
+/// A pet's skill.
 pub(super) struct PetSkill {
     pub(super) id: NanoId,
     pub(super) data: Skill,
@@ -61,7 +61,7 @@ pub(super) struct PetSkill {
 }
 
 impl Side {
-    /// `None` if the pack lacks something the team names.
+    /// Returns `None` if the team refers to anything that is not in the pack.
     pub(super) fn new(team: Team, pack: &Pack, random: &mut Stream) -> Option<Self> {
         let unmodified = Arc::<ModifierState>::default();
         let pets = team.team.into_iter().map(|pet| Pet::new(pet, pack, &unmodified, random));
@@ -86,13 +86,13 @@ impl Side {
         self.team.iter().filter(|pet| pet.hp > 0).count()
     }
 
-    /// Places of the pets that could come in.
+    /// Returns the indices of the pets that can be switched in.
     pub(super) fn bench(&self) -> impl Iterator<Item = usize> {
         let living = |place: &usize| *place != self.active && self.team[*place].hp > 0;
         (0..self.team.len()).filter(living)
     }
 
-    /// Brings a pet in; gives the one that left.
+    /// Switches a pet in and returns the id of the pet it replaced.
     pub(super) fn switch_to(&mut self, place: usize) -> NanoId {
         let left = self.active().id;
         self.active = place;
@@ -101,7 +101,7 @@ impl Side {
         left
     }
 
-    /// Marks a skill of the active pet as used: from now on the opponent sees it.
+    /// Marks a skill of the active pet as used, which reveals it to the opponent.
     pub(super) fn reveal(&mut self, skill: usize) {
         let pet = &mut self.team[self.active];
         if !std::mem::replace(&mut pet.skills[skill].used, true) {
@@ -144,7 +144,7 @@ impl Pet {
         for id in &pet.skills {
             skills.push(PetSkill { id: random.id(), data: pack.skill(id)?.clone(), used: false });
         }
-        // Stable: otherwise they keep the team's order.
+        // Climax skills go last. The sort is stable, so the others keep the team's order.
         skills.sort_by_key(|skill| skill.data.category == Category::Climax);
         let mut marks = Vec::new();
         for id in [&pet.ability, &pet.emblem].into_iter().flatten() {
@@ -274,7 +274,7 @@ impl PetSkill {
     }
 }
 
-/// How an ability or emblem shows: it lies there, and the built-in rules leave it alone.
+/// Builds the mark that displays an ability or emblem. The built-in rules never change it.
 fn permanent_mark(id: NanoId, base_id: Arc<str>) -> MarkView {
     MarkView { id, base_id, stack: 1, duration: -1, is_active: true, config: Arc::default() }
 }

@@ -1,8 +1,8 @@
-//! What a pet's values are (contract 5.9): from base stats, individual and effort values, level, nature.
+//! Calculation of a pet's stats from its base stats, individual and effort values, level and nature (contract 5.9).
 
 use super::super::team::{Nature, Pet as TeamPet, StatPoints};
 
-/// Current values of a pet. Without effects in the built-in rules they never change in a battle.
+/// A pet's stats. They never change during a battle, because the built-in rules have no effects.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Stats {
     pub(super) max_hp: u32,
@@ -13,16 +13,16 @@ pub(super) struct Stats {
     pub(super) spe: f64,
 }
 
-/// Percent of the opponent's skills' accuracy that every pet has.
+/// Accuracy of every pet, in percent. It multiplies a skill's accuracy.
 pub(super) const ACCURACY: u32 = 100;
-/// Percent by which every pet evades.
+/// Evasion of every pet, in percent.
 pub(super) const EVASION: u32 = 0;
-/// Percent of hits that are critical.
+/// Critical hit rate, in percent.
 pub(super) const CRIT_RATE: u32 = 7;
-/// What a turn gives.
+/// Rage gained per turn.
 pub(super) const RAGE_PER_TURN: u32 = 15;
 
-/// Reckons all six.
+/// Calculates all six stats.
 pub(super) fn stats(pet: &TeamPet, base: StatPoints) -> Stats {
     let TeamPet { level, evs, ivs, nature, .. } = pet;
     let other = |stat: Stat, base, iv, ev| {
@@ -38,7 +38,7 @@ pub(super) fn stats(pet: &TeamPet, base: StatPoints) -> Stats {
     }
 }
 
-/// The part that all stats share; pack and team bound each argument, so it can't overflow.
+/// Term common to all stat formulas. Pack and team validation bound each argument, so it cannot overflow.
 fn grown(base: u32, iv: u32, ev: u32, level: u32) -> u32 {
     (2 * base + iv + ev / 4) * level / 100
 }

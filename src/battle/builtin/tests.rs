@@ -1,7 +1,7 @@
-//! The built-in rules from outside: through the same calls the host makes.
+//! Black-box tests of the built-in rules, through the same calls that the host makes.
 //!
-//! `testscripts/` plays chosen battles and shows every message; `random.rs` plays many, and checks
-//! what must hold in all of them. Both listen through `client.rs`, which does what clients do.
+//! `testscripts/` plays specific battles and shows every message. `random.rs` plays many random battles and checks
+//! invariants. Both receive messages through the simulated clients in `client.rs`.
 
 mod client;
 mod own_pack;
@@ -28,10 +28,10 @@ fn player(seat: Seat) -> PlayerId {
     seat.to_string().repeat(21).parse().unwrap()
 }
 
-/// A set-up of two payloads as clients send them.
+/// Builds a battle setup from two team payloads in the form that clients send.
 fn setup(engine: &BuiltinEngine, teams: &[Value; 2], seed: u64, clocks: Clocks) -> BattleSetup {
     let players = Seat::BOTH.map(|seat| {
-        // Like every id of a client, unique to its team and no further.
+        // Like ids from real clients, these are only unique within a team.
         let mut count = 0_u32;
         let mut fresh = || {
             count += 1;
@@ -58,7 +58,7 @@ fn setup(engine: &BuiltinEngine, teams: &[Value; 2], seed: u64, clocks: Clocks) 
     }
 }
 
-/// A set-up of two sample teams.
+/// Builds a battle setup with two sample teams.
 pub(crate) fn sample_setup() -> BattleSetup {
     let teams = Seat::BOTH.map(|seat| sample_team(player(seat), "n", seat.index()));
     setup(&ENGINE, &teams, 1, CLOCKS)
@@ -86,17 +86,17 @@ fn a_set_up_that_is_none_is_refused_and_never_panics() {
         assert!(refused(team).starts_with("team of player B: "), "{team}");
     }
     let text = &good.players[1].team;
-    assert_eq!(refused(&text.replace("pet_", "pet_no_")), "team of player B: not of this pack");
+    assert_eq!(refused(&text.replace("pet_", "pet_no_")), "team of player B: uses content that is not in this pack");
     let skill = text.replacen("\"skill_", "\"skill_no_", 1);
-    assert_eq!(refused(&skill), "team of player B: not of this pack");
+    assert_eq!(refused(&skill), "team of player B: uses content that is not in this pack");
     let mark = text.replace("mark_ability_", "mark_no_");
-    assert_eq!(refused(&mark), "team of player B: not of this pack");
+    assert_eq!(refused(&mark), "team of player B: uses content that is not in this pack");
 
     let mut foreign = good.clone();
     foreign.players.swap(0, 1);
     foreign.players[0].player = player(Seat::A);
     let error = ENGINE.init(&foreign).err().expect("refused").0;
-    assert_eq!(error, "team of player A: of another player");
+    assert_eq!(error, "team of player A: belongs to another player");
     let mut other = good;
     other.pack.engine = "builtin/0".into();
     assert!(ENGINE.init(&other).is_err());
@@ -108,7 +108,7 @@ fn pets_of_both_teams_have_ids_of_their_own() {
     let view = battle.look(Viewer::Observer).into_pets().unwrap();
     let ids = |seat: Seat| view.players[seat.index()].team.iter().map(|pet| pet.id);
     assert!(ids(Seat::A).all(|id| ids(Seat::B).all(|other| other != id)));
-    // The older ticket's pets keep the ids its client knows.
+    // The older ticket's pets keep the ids that its client sent.
     assert_eq!(ids(Seat::A).next().unwrap().as_str(), "pet-00000000000000001");
 }
 
@@ -126,6 +126,6 @@ fn nobody_uses_up_the_animations_of_his_opponent() {
         true
     };
     let begun = (1..1_000).take_while(|round| begin(Seat::A, Seat::B, 2 * round)).count();
-    assert_eq!(begun, 64, "a turn's worth, whoever owns them");
+    assert_eq!(begun, 64, "the per-turn limit applies to the requester, regardless of the owner");
     assert!(begin(Seat::B, Seat::B, 2_000));
 }

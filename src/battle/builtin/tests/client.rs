@@ -1,7 +1,7 @@
-//! What listens to a battle under test: both players' clients and the report.
+//! Simulated receivers of a battle under test: both players' clients and the report.
 //!
-//! Each keeps a copy of the state out of nothing but the deltas it was sent, and fails as soon as
-//! that copy differs from the view, a number is skipped, or something shows that must be hidden.
+//! Each builds its copy of the state solely from the deltas it receives. It panics if that copy differs from the view,
+//! a sequence id is skipped, or hidden information leaks.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,14 +19,14 @@ use crate::battle::view::{BattleView, Category, Element, Multihit, PetView, Skil
 pub(super) const VIEWERS: [Viewer; 3] =
     [Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Observer];
 
-/// How closely clients look.
+/// How thoroughly the clients check each message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Care {
-    /// Patch and compare the whole state at every message.
+    /// Apply the delta and compare the whole state after every message.
     Patch,
-    /// Write each message as sent, for the digest.
+    /// Serialise each message as it would be sent, for the digest.
     Write,
-    /// Look at what each player's view holds only.
+    /// Only check the views for leaks of hidden information.
     Look,
 }
 
@@ -35,11 +35,11 @@ pub(super) struct Clients {
     copies: [Client; 3],
     next_sequence: u64,
     digest: Sha256,
-    /// Since the last [`Clients::take`]: each message with the three deltas.
+    /// Messages since the last [`Clients::take`], each with its three deltas.
     told: Vec<(Message, [Option<Value>; 3])>,
-    /// Pets that have been in battle and skills that were used, by what was told.
+    /// Ids of the pets and skills that the messages have revealed.
     seen: BTreeSet<NanoId>,
-    /// Whose pets have which ids and names that nothing else contains.
+    /// Seat, id and name of each pet whose name is a unique marker, for detecting leaks.
     secrets: Vec<(Seat, NanoId, String)>,
     pub(super) messages: u64,
 }
@@ -48,12 +48,12 @@ pub(super) struct Clients {
 struct Client {
     last: Option<BattleView>,
     copy: Value,
-    /// What `copy` must be: the last view as a client reads it.
+    /// Expected value of `copy`: the last view as a client would parse it.
     read: Value,
 }
 
 impl Client {
-    /// Reads a view; of pets that are as in the last one, the former reading serves.
+    /// Converts a view to the expected JSON, reusing the previous result for unchanged pets.
     fn read(&mut self, view: &BattleView) {
         let mut former = std::mem::take(&mut self.read);
         let mut rest = view.clone();
@@ -72,7 +72,7 @@ impl Client {
     }
 }
 
-/// Through text like the deltas: reading a fraction may lose its last bit.
+/// Round-trips through JSON text, as the deltas do, because parsing a float may lose its last bit.
 fn as_read(value: &impl serde::Serialize) -> Value {
     serde_json::from_str(&serde_json::to_string(value).unwrap()).unwrap()
 }
@@ -92,17 +92,17 @@ impl Clients {
         }
     }
 
-    /// The messages since the last time, with the deltas of A, B and the observer.
+    /// Takes the messages since the last call, with the deltas for A, B and the observer.
     pub(super) fn take(&mut self) -> Vec<(Message, [Option<Value>; 3])> {
         std::mem::take(&mut self.told)
     }
 
-    /// Of everything that was sent to anybody.
+    /// Returns the digest of all messages sent to any viewer.
     pub(super) fn digest(self) -> [u8; 32] {
         self.digest.finalize().into()
     }
 
-    /// Learns what may be seen from the start: both starters.
+    /// Checks the initial state and records what is visible from the start: both active pets.
     pub(super) fn look_before_start(&mut self, state: &dyn Visible) {
         let view = state.look(Viewer::Observer).into_pets().unwrap();
         assert_eq!(view.sequence_id, None);
@@ -117,7 +117,7 @@ impl Clients {
         }
     }
 
-    /// Nothing a player is sent names a pet of the opponent that has not appeared.
+    /// Asserts that a message to a player does not name an opposing pet that has not appeared yet.
     fn check_text(&self, viewer: Viewer, sent: &str) {
         for (seat, id, name) in &self.secrets {
             let hidden = viewer == Viewer::Player(seat.opponent()) && !self.seen.contains(id);
@@ -176,7 +176,7 @@ fn check_placeholder(skill: &SkillView) {
 
 impl Sink for Clients {
     fn message(&mut self, message: Message, state: &dyn Visible) {
-        assert_eq!(message.sequence_id, self.next_sequence, "numbers are dense from 0");
+        assert_eq!(message.sequence_id, self.next_sequence, "sequence ids are consecutive from 0");
         self.next_sequence += 1;
         self.messages += 1;
         match &message.event {
