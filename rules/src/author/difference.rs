@@ -1,28 +1,28 @@
-//! What differs between two values, place by place.
+//! Structural diff of two JSON values.
 
 use serde_json::{Map, Value as Json};
 use unicode_width::UnicodeWidthStr as _;
 
 use super::screen::{member, short_value};
 
-/// Differences that are looked for; nobody reads more.
+/// Maximum number of differences to collect.
 const CHANGES_MAX: usize = 200;
-/// Columns of a value that is small enough to be shown as a whole when several of its parts differ.
+/// Maximum width, in columns, of an object that is shown whole when several of its members differ.
 const SMALL: usize = 60;
 
-/// One place in which two values differ.
+/// A difference between two values at one path.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Change {
-    /// As an author would write it: `sides[0].crew`.
+    /// The path in JavaScript notation: `sides[0].crew`.
     pub(super) path: String,
-    /// `None`: it is new.
+    /// The old value, or `None` if it was added.
     pub(super) before: Option<Json>,
-    /// `None`: it is gone.
+    /// The new value, or `None` if it was removed.
     pub(super) after: Option<Json>,
 }
 
 impl Change {
-    /// As a line: `coming: 8 → 7`. Of each value there are so many columns.
+    /// Formats the change as one line: `coming: 8 → 7`. Each value is truncated to `width` columns.
     pub(super) fn shown(&self, width: usize) -> String {
         let value = |value: &Json| short_value(value, width);
         let what = match (&self.before, &self.after) {
@@ -35,7 +35,7 @@ impl Change {
     }
 }
 
-/// All differences, in the order of the paths.
+/// Returns all differences, in path order.
 pub(super) fn changes(before: &Json, after: &Json) -> Vec<Change> {
     let mut found = Vec::new();
     compare(&mut found, String::new(), before, after);
@@ -58,7 +58,7 @@ fn compare(found: &mut Vec<Change>, path: String, before: &Json, after: &Json) {
             for (key, after) in new.iter().filter(|(key, _)| !old.contains_key(*key)) {
                 add(found, member(&path, key), None, Some(after));
             }
-            // Another ship is at the quay: that is one thing, not a new name, cargo and worth.
+            // Report a small object that was replaced as one change, not as one change per member.
             if found.len() > known + 1 && !path.is_empty() && is_small(old) && is_small(new) {
                 found.truncate(known);
                 add(found, path, Some(before), Some(after));
@@ -82,7 +82,7 @@ fn compare(found: &mut Vec<Change>, path: String, before: &Json, after: &Json) {
     }
 }
 
-/// Whether this is one small thing without parts of its own.
+/// Returns whether an object is short and has no nested values.
 fn is_small(members: &Map<String, Json>) -> bool {
     let is_plain = |value: &Json| !value.is_array() && !value.is_object();
     members.values().all(is_plain)

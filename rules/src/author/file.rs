@@ -1,4 +1,4 @@
-//! Recorded battles as files: how to play them again, and what came of them.
+//! The file format of recorded battles: the record needed for a replay, and the outcome.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -13,31 +13,32 @@ use crate::pool::Pool;
 use crate::record::{RECORD_FORMAT, Record};
 use crate::table::Table;
 
-/// Bytes of a file; a larger one is no battle.
+/// Maximum size of a battle file, in bytes.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
-/// A battle as a file. Whoever needs only a [`Record`] may read it as one.
+/// Contents of a battle file. The file can also be parsed as a plain [`Record`].
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Recorded {
-    /// How to play it again.
+    /// The inputs needed to replay the battle.
     #[serde(flatten)]
     pub record: Record,
-    /// What came of it, if whoever wrote the file knew.
+    /// The outcome, if it was known when the file was written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outcome: Option<Outcome>,
 }
 
-/// What came of a battle.
+/// The outcome of a battle.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Outcome {
-    /// How it ended, if the rules ended it.
+    /// The result, if the rules ended the battle.
     pub end: Option<End>,
-    /// What was told at the start, and at each step.
+    /// The messages sent at the start and at each step.
     pub messages: Vec<Vec<Heard>>,
 }
 
 impl Outcome {
-    /// What comes of the first steps of a battle. `see` is shown each answer with its step; 0 is the start.
+    /// Replays the first `steps` steps of a battle and returns the outcome. Calls `see` with each step number and its
+    /// reply. Step 0 is the start.
     pub(super) fn of(
         pool: &Arc<Pool>,
         record: &Record,
@@ -49,7 +50,7 @@ impl Outcome {
         see(0, table.last());
         let mut messages = vec![Heard::all(table.last())];
         for (place, step) in record.steps.iter().take(steps).enumerate() {
-            // A step that fails is the last one.
+            // Stop at the first step that fails.
             if table.take(step.clone()).is_err() {
                 break;
             }
@@ -61,20 +62,20 @@ impl Outcome {
     }
 }
 
-/// A message.
+/// A recorded message.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Heard {
-    /// The one player who was told; nobody stands for both.
+    /// The recipient's seat, or `None` for both players.
     pub to: Option<usize>,
-    /// What kind.
+    /// The message type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// More of it.
+    /// The payload.
     pub data: Json,
 }
 
 impl Heard {
-    /// All messages of an answer.
+    /// Returns all messages of a reply.
     pub(super) fn all(answer: &Answer) -> Vec<Self> {
         let heard = answer.messages.iter().map(|told| {
             let data = serde_json::from_str(told.data.get()).unwrap_or_default();
@@ -85,20 +86,20 @@ impl Heard {
 }
 
 impl Recorded {
-    /// Plays a battle again, by the rules with which it was played, to know what came of it.
+    /// Replays a battle to obtain its outcome. `pool` must run the rules that the battle was played with.
     pub fn played(pool: &Arc<Pool>, record: Record) -> Result<Self, Fault> {
         let outcome = Outcome::of(pool, &record, record.steps.len(), &mut |_, _| ())?;
         Ok(Self { record, outcome: Some(outcome) })
     }
 
-    /// Reads one, or says why the file is no recorded battle.
+    /// Reads a battle file. The error explains why the file is not a recorded battle.
     pub fn read(path: &Path) -> Result<Self, String> {
         let mut bytes = Vec::new();
         let opened = File::open(path).map(|file| file.take(FILE_BYTES_MAX + 1));
         let read = opened.and_then(|mut file| file.read_to_end(&mut bytes));
         read.map_err(|error| error.to_string())?;
         if bytes.len() as u64 > FILE_BYTES_MAX {
-            return Err(format!("it has more than {} MiB", FILE_BYTES_MAX / 1024 / 1024));
+            return Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX / 1024 / 1024));
         }
         Self::parse(&decoded(&bytes)?)
     }
@@ -108,17 +109,18 @@ impl Recorded {
         struct Head {
             format: Option<u32>,
         }
-        // A list would be taken for the members in their order.
+        // serde would also accept an array, and map its items to the fields in order.
         if !text.trim_start().starts_with('{') {
-            return Err("it does not begin with {".into());
+            return Err("the file does not start with {".into());
         }
         let unreadable = |error: serde_json::Error| error.to_string();
         let Head { format } = serde_json::from_str(text).map_err(unreadable)?;
         match format {
-            None => return Err("it has no `format`".into()),
+            None => return Err("`format` is missing".into()),
             Some(format) if format > RECORD_FORMAT => {
                 return Err(format!(
-                    "it has format {format}, and this program knows {RECORD_FORMAT}: a newer one wrote it"
+                    "the file has format {format}, but this version supports up to {RECORD_FORMAT}: it was \
+                     written by a newer version"
                 ));
             }
             Some(_) => {}
@@ -126,7 +128,7 @@ impl Recorded {
         let recorded: Self = serde_json::from_str(text).map_err(unreadable)?;
         let seed = &recorded.record.seed;
         if seed.len() != 32 || !seed.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-            return Err("its `seed` must have 32 hexadecimal digits".into());
+            return Err("`seed` must be 32 hexadecimal digits".into());
         }
         if let Some(place) = recorded.record.steps.iter().position(|step| step.seat > 1) {
             return Err(format!("the `seat` of step {} must be 0 or 1", place + 1));
@@ -134,7 +136,8 @@ impl Recorded {
         Ok(recorded)
     }
 
-    /// The file's text: each step and each step's messages on a line of their own, for people and for git.
+    /// Serialises the battle with one line per step and one per step's messages, so that it is easy to read and to
+    /// diff.
     pub fn text(&self) -> Result<String, serde_json::Error> {
         let Record { format, rules, seed, players, rule_set, start, steps, fault } = &self.record;
         let lines = |items: Result<Vec<String>, _>, indent: &str| {
@@ -172,13 +175,14 @@ impl Recorded {
         Ok(format!("{{\n{}\n}}\n", parts.join(",\n")))
     }
 
-    /// Writes it.
+    /// Writes the battle to a file.
     pub fn write(&self, path: &Path) -> io::Result<()> {
         std::fs::write(path, self.text()?)
     }
 }
 
-/// A text file as people and their programs save it: with a byte order mark, or in UTF-16. JSON has any line ends.
+/// Decodes UTF-8, with or without a byte order mark, or UTF-16 with one. Line endings are kept, because JSON accepts
+/// any.
 fn decoded(bytes: &[u8]) -> Result<String, String> {
     let wide = |unit: fn([u8; 2]) -> u16| {
         let (units, rest) = bytes[2..].as_chunks();
@@ -192,5 +196,5 @@ fn decoded(bytes: &[u8]) -> Result<String, String> {
         [0xEF, 0xBB, 0xBF, rest @ ..] => str::from_utf8(rest).ok().map(str::to_owned),
         _ => str::from_utf8(bytes).ok().map(str::to_owned),
     };
-    text.ok_or_else(|| "it is no text in UTF-8".into())
+    text.ok_or_else(|| "the file is not valid UTF-8".into())
 }

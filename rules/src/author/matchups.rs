@@ -1,4 +1,4 @@
-//! Which teams meet in which rule set in random battles.
+//! Selects the teams and the rule set of each random battle.
 
 use std::sync::Arc;
 
@@ -15,14 +15,14 @@ use crate::record::Record;
 /// Rule sets, each with the teams that may play in it. Neither list is empty.
 pub(super) struct Matchups {
     sets: Vec<(Json, Vec<Json>)>,
-    /// Turns the lists of teams, so that short tests with different seeds play different teams.
+    /// Rotates the team lists, so that short tests with different seeds play different teams.
     offset: u64,
-    /// What can't be played, and why.
+    /// Descriptions of the rule sets and teams that cannot be played, with the reasons.
     pub(super) left_out: Vec<String>,
 }
 
 impl Matchups {
-    /// Each of the pool's rule sets with the ready-made teams that `checkTeam` accepts for it.
+    /// Pairs each of the pool's rule sets with the preset teams that `checkTeam` accepts for it.
     pub(super) fn checked(pool: &Arc<Pool>, seed: u64) -> Result<Self, Wrong> {
         let teams = teams_of(pool);
         let (mut sets, mut left_out, mut first_refusal) = (Vec::new(), Vec::new(), None);
@@ -32,7 +32,7 @@ impl Matchups {
                 match refusal(pool, team, rule_set) {
                     Ok(None) => accepted.push(team.clone()),
                     Ok(Some(refusal)) => _ = first_refusal.get_or_insert(refusal),
-                    // The rules bring no teams, so `checkTeam` need not expect this one.
+                    // The rules define no teams, so `checkTeam` is allowed to throw on the `null` placeholder.
                     Err(Wrong::Fault(Fault::Thrown { .. })) if teams == [Json::Null] => {}
                     Err(wrong) => return Err(wrong),
                 }
@@ -45,34 +45,35 @@ impl Matchups {
             }
         }
         if sets.is_empty() && teams == [Json::Null] {
-            let left_out = vec!["the rules have no `teams`, so both players brought null".into()];
+            let left_out = vec!["the rules have no `teams`, so both players' teams were null".into()];
             return Ok(Self { left_out, ..Self::unchecked(pool) });
         }
         if sets.is_empty() {
             let refusal = first_refusal.unwrap_or_default();
-            return Err(Wrong::Misuse(format!("checkTeam() refuses all of `teams`: {refusal}")));
+            return Err(Wrong::Misuse(format!("checkTeam() rejects every team in `teams`: {refusal}")));
         }
         let is_refused = |team: &&Json| sets.iter().all(|(_, accepted)| !accepted.contains(team));
         let refused = teams.iter().filter(is_refused);
         left_out
-            .extend(refused.map(|team| format!("checkTeam() refuses {}", short_value(team, 50))));
+            .extend(refused.map(|team| format!("checkTeam() rejects {}", short_value(team, 50))));
         Ok(Self { sets, offset: seed % teams.len() as u64, left_out })
     }
 
-    /// All ready-made teams in all rule sets, for battles whose outcome does not matter.
+    /// Pairs all preset teams with all rule sets, for battles whose outcome does not matter.
     pub(super) fn unchecked(pool: &Pool) -> Self {
         let sets = pool.rule_sets().iter().map(|rule_set| (rule_set.clone(), teams_of(pool)));
         Self { sets: sets.collect(), offset: 0, left_out: Vec::new() }
     }
 
-    /// The teams and the rule set of one battle.
+    /// Uses only the teams and the rule set of `record`.
     pub(super) fn like(pool: &Pool, record: &Record) -> Self {
         let rule_set = record.rule_set.as_ref().unwrap_or_else(|| &pool.rule_sets()[0]).clone();
         let teams = record.players.iter().map(|player| player.team.clone()).collect();
         Self { sets: vec![(rule_set, teams)], offset: 0, left_out: Vec::new() }
     }
 
-    /// The rule set and teams of a battle. Rule sets take turns, and a team meets all others before it meets itself.
+    /// Returns the rule set and teams of battle `number`. Rule sets rotate, and a team plays all others before it plays
+    /// itself.
     pub(super) fn of(&self, number: u64) -> (&Json, [&Json; 2]) {
         let (rule_set, teams) = nth(&self.sets, number);
         let turn = number / self.sets.len() as u64;
@@ -80,7 +81,7 @@ impl Matchups {
         (rule_set, [nth(teams, first), nth(teams, first + distance)])
     }
 
-    /// How many different pairings this many battles have played, and how many there are.
+    /// Returns the number of distinct pairings that `battles` battles cover, and the total number of pairings.
     pub(super) fn covered(&self, battles: u64) -> (u64, u64) {
         let count = self.sets.len() as u64;
         (0..).zip(&self.sets).fold((0, 0), |(played, all), (place, (_, teams))| {
@@ -89,14 +90,14 @@ impl Matchups {
         })
     }
 
-    /// Ids of the rule sets that this many battles have not reached.
+    /// Returns the ids of the rule sets that `battles` battles do not reach.
     pub(super) fn unplayed_rule_sets(&self, battles: u64) -> impl Iterator<Item = &str> {
         let played = usize::try_from(battles).unwrap_or(usize::MAX);
         self.sets.iter().skip(played).map(|(rule_set, _)| id_of(rule_set))
     }
 }
 
-/// Counts round and round a list that is not empty.
+/// Indexes a non-empty list, wrapping around at its end.
 fn nth<T>(items: &[T], number: u64) -> &T {
     &items[usize::try_from(number % items.len() as u64).unwrap_or_default()]
 }

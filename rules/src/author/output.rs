@@ -1,8 +1,8 @@
-//! Output of commands whose result matters even if nobody reads their transcript.
+//! Output for commands whose result matters even if their output is not read.
 
 use std::io::{self, Write};
 
-/// Discards what is written once the pipe is closed, so that `rules test | head` still reaches its verdict.
+/// Discards output once the pipe is closed, so that `rules test | head` still reaches its verdict.
 pub(super) struct IgnoreClosedPipe<'a>(pub(super) &'a mut dyn Write);
 
 fn or_if_closed<T>(result: io::Result<T>, instead: T) -> io::Result<T> {

@@ -1,4 +1,4 @@
-//! Battles that play themselves: by a record or by chance, up to the first thing that is wrong.
+//! Plays battles automatically, from a record or randomly, up to the first problem.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,21 +15,21 @@ use crate::pool::Pool;
 use crate::record::{Deed, Moment, Played, Player, RECORD_FORMAT, Record, Step};
 use crate::table::{Refused, Table};
 
-/// The first day of 2026: battles of chance begin then or in the four years after it.
+/// 2026-01-01. Random battles start within the four years after it.
 const BEGIN: u64 = 1_767_225_600_000;
 const FOUR_YEARS: u64 = 4 * 365 * 86_400_000;
 
-/// Steps after which a player takes whatever there is: by his taste alone some games would never end.
+/// Number of steps after which random players choose uniformly. With biased choices alone, some games would never end.
 const PATIENCE: usize = 100;
 
-/// A player leaves at one step in this many, and as rarely takes a choice that gives up.
+/// A random player leaves at one step in this many, and picks a choice that gives up with the same odds.
 const GIVE_UP_ODDS: u64 = 2_000;
-/// Words by which a choice that gives up is recognised, without case and separators.
+/// Words that identify a choice that gives up. Case and separators are ignored.
 const GIVING_UP: [&str; 8] =
     ["surrender", "forfeit", "resign", "concede", "giveup", "quit", "flee", "abandon"];
 const LEAVE_REASONS: [&str; 3] = ["surrender", "total_time_timeout", "disconnect"];
 
-/// Chance that comes out the same for the same seed, on every machine.
+/// A seeded RNG that produces the same sequence on every platform.
 pub(super) struct Dice(u64);
 
 impl Dice {
@@ -46,13 +46,13 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 
-    /// Some number below this one, which is not 0.
+    /// Returns a random number below `bound`, or 0 if `bound` is 0.
     fn below(&mut self, bound: u64) -> u64 {
         self.roll() % bound.max(1)
     }
 }
 
-/// What a battle of chance begins with: each of the ready-made teams plays against each.
+/// Returns the record of a random battle, without steps. Across battles, every preset team plays every other.
 pub(super) fn opening(pool: &Pool, matchups: &Matchups, dice: &mut Dice, number: u64) -> Record {
     let (rule_set, [first, second]) = matchups.of(number);
     let player =
@@ -69,10 +69,10 @@ pub(super) fn opening(pool: &Pool, matchups: &Matchups, dice: &mut Dice, number:
     }
 }
 
-/// What a player does who knows nothing of the game.
+/// Picks a seat and a random action, without any knowledge of the game.
 ///
-/// By his taste he likes some kinds of choices more than others, and some not at all: whoever takes all alike seldom comes
-/// to where only patience leads, and gives up soon if that is a choice.
+/// `taste` biases the player towards some kinds of choice and excludes others. A uniformly random player would rarely
+/// reach states that need a sustained strategy, and would give up early if that is a choice.
 fn deed(
     offers: &Offers,
     about: &About,
@@ -109,7 +109,7 @@ fn deed(
     Some((seat, Deed::Choose(offers.into_iter().nth(place?)?)))
 }
 
-/// Whether a choice looks like giving up: `'resign'`, `{type: 'surrender'}` or `{forfeit: true}`.
+/// Returns whether a choice looks like giving up: `'resign'`, `{type: 'surrender'}` or `{forfeit: true}`.
 pub(super) fn gives_up(choice: &Json) -> bool {
     let is_word =
         |text: &str| GIVING_UP.contains(&&*text.replace(['-', '_', ' '], "").to_lowercase());
@@ -123,8 +123,8 @@ pub(super) fn gives_up(choice: &Json) -> bool {
     }
 }
 
-/// How much a choice of this kind is liked, half of the kinds not at all. Its `type` says what kind it is; without one, the
-/// names of its members and the first word of each text.
+/// Returns the weight of this kind of choice. Half of all kinds have weight 0. The kind is the choice's `type` or,
+/// without one, its member names and the first word of each string.
 fn weight(choice: &Json, taste: u64) -> u64 {
     let mut kind = taste;
     let mut add = |text: &str| {
@@ -144,7 +144,7 @@ fn weight(choice: &Json, taste: u64) -> u64 {
     [0, 0, 1, 4][usize::try_from(Dice(kind).below(4)).unwrap_or_default()]
 }
 
-/// What a player of chance does in a whole battle.
+/// Chooses the steps of one random battle.
 pub(super) struct Whims {
     dice: Dice,
     taste: u64,
@@ -155,7 +155,7 @@ impl Whims {
         Self { taste: dice.roll(), dice }
     }
 
-    /// The next step of this battle; `None` if nobody may choose.
+    /// Returns the next step of the battle, or `None` if neither player has a choice.
     pub(super) fn step(&mut self, table: &Table) -> Option<Step> {
         let record = table.record();
         let taste = Some(self.taste).filter(|_| record.steps.len() < PATIENCE);
@@ -173,33 +173,33 @@ impl Whims {
     }
 }
 
-/// A battle in which something is wrong; its last step is to blame.
+/// A battle that fails at its last step.
 #[derive(Clone, Debug)]
 pub(super) struct Failed {
     pub(super) record: Record,
     pub(super) wrong: Wrong,
 }
 
-/// A battle that is watched.
+/// A battle that is checked after every step.
 pub(super) struct Watched {
     table: Table,
     has_left: bool,
-    /// Whether the checks of `strict` apply too.
+    /// Whether the checks in `strict` also apply.
     is_strict: bool,
-    /// Of the last call.
+    /// Duration of the last call.
     pub(super) took: Duration,
 }
 
-/// Why a watched battle did not take a step.
+/// Error returned when a step of a checked battle is illegal or fails.
 pub(super) enum Halt {
-    /// It is not offered, or the battle is over.
+    /// The action is not offered, or the battle is over.
     NotOffered,
-    /// It did, and something is wrong now.
+    /// The step was played and revealed a problem.
     Failed(Box<Failed>),
 }
 
 impl Watched {
-    /// Begins the battle of this record, without its steps.
+    /// Starts the battle of this record, without playing its steps.
     pub(super) fn begin(pool: &Arc<Pool>, record: &Record) -> Result<Self, Box<Failed>> {
         let rules = Played::from(&**pool.bundle());
         let players = record.players.clone();
@@ -222,7 +222,7 @@ impl Watched {
         }
     }
 
-    /// The same, for a battle that also fails on mistakes with which a cluster would play on.
+    /// Starts a battle that also fails on mistakes that a cluster would tolerate.
     pub(super) fn begin_strictly(pool: &Arc<Pool>, record: &Record) -> Result<Self, Box<Failed>> {
         let failed = |wrong| {
             let record = Record { steps: Vec::new(), fault: None, ..record.clone() };
@@ -262,7 +262,7 @@ impl Watched {
         self.has_left = leaves;
         let (answer, players) = (self.table.last(), &self.table.record().players);
         let mistake = before.and_then(|before| mistake(answer, before, players));
-        // A misuse is often the cause of whatever else is wrong.
+        // Report a misuse first, because it often causes the other problems.
         let wrong = match mistake {
             Some(Wrong::Misuse(_)) => mistake,
             _ => judged(answer, players, leaves).or(mistake),
@@ -280,7 +280,7 @@ impl Watched {
         &self.table
     }
 
-    /// Who has left, if somebody has.
+    /// Returns the seat of the player who left, if any.
     pub(super) fn left(&self) -> Option<usize> {
         self.table.record().steps.last().filter(|_| self.has_left).map(|step| step.seat)
     }
@@ -290,7 +290,7 @@ impl Watched {
     }
 }
 
-/// What is wrong with this battle, if anything is. Steps that are not offered are left out.
+/// Replays a battle with strict checks and returns its first failure. Skips steps that are not offered.
 pub(super) fn failure(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
     let mut battle = match Watched::begin_strictly(pool, record) {
         Ok(battle) => battle,

@@ -1,4 +1,4 @@
-//! `serverv2 rules test`: plays battles by chance and looks for anything that is wrong in them.
+//! `serverv2 rules test`: plays random battles and checks them for problems.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -22,50 +22,50 @@ use crate::call::End;
 use crate::pool::Pool;
 use crate::record::Record;
 
-/// What the file with a battle that fails is called.
+/// Name of the file to which a failing battle is written.
 pub const FAILED: &str = "failed-battle.json";
-/// Reasons of ends that are counted one by one.
+/// Maximum number of distinct end reasons to count.
 const REASONS_MAX: usize = 100;
-/// Reasons that are told.
+/// Maximum number of end reasons to print.
 const REASONS_TOLD: usize = 6;
-/// Steps of a battle that are played again to see whether they come out the same.
+/// Number of steps that are replayed to check that a battle does not depend on other battles.
 const COMPARED: usize = 60;
-/// One battle in this many is played again without views and from checkpoints.
+/// One battle in this many is replayed without views and from checkpoints.
 const RESTORED_EVERY: u64 = 7;
-/// Steps that are told before the one that fails.
+/// Number of final steps of a failing battle to print.
 const LAST: usize = 3;
 
-/// Which battles are played.
+/// Options for [`test()`].
 #[derive(Clone, Debug)]
 pub struct Test {
-    /// So many, at least one; `None`: as many as can be played in [`Self::seconds`].
+    /// Number of battles, at least one. `None` plays as many as fit in [`Self::seconds`].
     pub battles: Option<u64>,
-    /// For how long. It does not count if the number of battles is given.
+    /// Time limit. Ignored if the number of battles is set.
     pub seconds: u64,
     /// The same seed plays the same battles.
     pub seed: Option<u64>,
-    /// The pack's folder: a battle that fails is written there.
+    /// The pack directory. A failing battle is written there.
     pub folder: PathBuf,
-    /// Whether the terminal shows colours.
+    /// Whether to use terminal colours.
     pub colours: bool,
 }
 
-/// What was found.
+/// Result of [`test()`].
 #[derive(Clone, Debug)]
 pub struct Tested {
-    /// Battles that were played to their end.
+    /// Number of battles played to their end.
     pub battles: u64,
-    /// Choices in them, with those that were not made in time.
+    /// Number of choices in those battles, including timeouts.
     pub steps: u64,
-    /// What is wrong, if anything is.
+    /// The problem that was found, if any.
     pub wrong: Option<Wrong>,
-    /// The shortest battle found in which it is wrong.
+    /// The shortest battle found that shows the problem.
     pub record: Option<Record>,
-    /// Where that was written to.
+    /// The file to which that battle was written.
     pub file: Option<PathBuf>,
 }
 
-/// Counts what happens in good battles.
+/// Statistics of the passing battles.
 #[derive(Default)]
 struct Tally {
     battles: u64,
@@ -73,7 +73,7 @@ struct Tally {
     calls: u64,
     took: Duration,
     longest: Duration,
-    /// Of player 0, of player 1, and draws.
+    /// Wins of player 0, wins of player 1, and draws.
     wins: [u64; 3],
     reasons: BTreeMap<String, u64>,
     hides: bool,
@@ -104,11 +104,11 @@ impl Tally {
     }
 }
 
-/// Plays random battles. The first one that fails is shortened, written to a file and told.
+/// Plays random battles. The first one that fails is shrunk, written to a file and printed.
 pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result<Tested> {
     let out = &mut IgnoreClosedPipe(out);
     let paint = Paint { colours: options.colours };
-    // One that can be typed again.
+    // Keep the seed short enough to type.
     let seed = options.seed.unwrap_or_else(|| RandomState::new().hash_one(0) % 1_000_000);
     let bundle = pool.bundle();
     let wanted = options.battles.map(|battles| battles.max(1));
@@ -117,7 +117,7 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
         None => format!("random battles for {} s", options.seconds),
     };
     let name = paint.bold(&format!("{} {}", bundle.id, bundle.version));
-    writeln!(out, "{name} plays {how_many} {}\n", paint.dim(&format!("(seed {seed})")))?;
+    writeln!(out, "{name}: playing {how_many} {}\n", paint.dim(&format!("(seed {seed})")))?;
     out.flush()?;
 
     let matchups = match Matchups::checked(pool, seed) {
@@ -146,7 +146,7 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
             continue;
         };
         let at = format!(
-            "Something is wrong in battle {}. Looking for a short one that shows it …",
+            "Battle {} failed. Looking for a shorter battle with the same problem …",
             number + 1
         );
         writeln!(out, "{}\n", paint.dim(&at))?;
@@ -159,7 +159,7 @@ pub fn test(pool: &Arc<Pool>, options: &Test, out: &mut dyn Write) -> io::Result
     Ok(Tested { battles, steps, wrong: None, record: None, file: None })
 }
 
-/// Plays one battle; `None`: nothing is wrong with it.
+/// Plays one battle. Returns `None` if it passes.
 fn battle(
     pool: &Arc<Pool>,
     matchups: &Matchups,
@@ -186,12 +186,12 @@ fn battle(
         tally.call(&battle);
         tally.steps += 1;
         if is_enough(number) {
-            // Time is up in the middle of it.
+            // The time limit was reached in the middle of the battle.
             return None;
         }
     }
     tally.end(&battle);
-    // The first one, and then fewer and fewer: with large rules it takes seconds.
+    // Check the first battle, then exponentially fewer: with large rules the check takes seconds.
     let is_fourfold =
         number > 1 && number.is_power_of_two() && number.trailing_zeros().is_multiple_of(2);
     let record = battle.table().record();
@@ -205,14 +205,14 @@ fn battle(
     number.is_multiple_of(RESTORED_EVERY).then(|| diverging(pool, record)).flatten()
 }
 
-/// A battle that fails.
+/// A failing battle after shrinking.
 struct Found {
     failed: Failed,
-    /// Whether it does so without the battles that were played before it.
+    /// Whether it also fails without the battles that were played before it.
     is_alone: bool,
 }
 
-/// A short battle that fails in the same way.
+/// Finds a short battle that fails in the same way.
 fn shortened(pool: &Arc<Pool>, failed: Failed, seed: u64) -> Found {
     let afresh = |record: &Record| failure(&pool.afresh().ok()?, record);
     let beside = |record: &Record| {
@@ -224,19 +224,19 @@ fn shortened(pool: &Arc<Pool>, failed: Failed, seed: u64) -> Found {
         let sure = |failed| Found { failed, is_alone: true };
         let Ok(fresh) = pool.afresh() else { return sure(alone) };
         let short = shortest(&fresh, alone.clone(), seed);
-        // It must not owe anything to the battles that were tried before it.
+        // Check in a fresh interpreter that the failure does not depend on the earlier shrinking attempts.
         return sure(
             afresh(&short.record).filter(|short| short.wrong.way() == way).unwrap_or(alone),
         );
     }
-    // Alone it does not fail: others have to do with it.
+    // The battle passes on its own, so the failure depends on other battles.
     match beside(&failed.record) {
         Some(unsteady) => Found { failed: without_steps(unsteady, beside), is_alone: true },
         None => Found { failed, is_alone: false },
     }
 }
 
-/// Tells what is wrong, and keeps the battle in a file.
+/// Prints the problem and writes the battle to a file.
 fn told(
     pool: &Arc<Pool>,
     options: &Test,
@@ -252,20 +252,20 @@ fn told(
     if !is_alone {
         writeln!(
             story.out,
-            "\n  It happened after {} and not when this battle is played alone:",
+            "\n  This happened after {}, but not when the battle is played alone:",
             several(number, "other battle")
         )?;
         writeln!(
             story.out,
-            "  what the rules keep outside the state is left over from one battle to the next."
+            "  data that the rules keep outside the state carries over from one battle to the next."
         )?;
     }
     record.fault = Some(wrong.text(bundle));
     let length = record.steps.len() as u64;
-    let which = if is_alone { "The shortest such battle found" } else { "This battle" };
-    let last = if record.steps.len() > LAST { ". These are the last" } else { "" };
+    let which = if is_alone { "The shortest failing battle found" } else { "This battle" };
+    let last = if record.steps.len() > LAST { ". It ends with" } else { "" };
     match length {
-        0 => writeln!(story.out, "\n  It is so from the start:\n")?,
+        0 => writeln!(story.out, "\n  It fails at the start:\n")?,
         _ => writeln!(story.out, "\n  {which} has {}{last}:\n", several(length, "step"))?,
     }
     story.players(&record)?;
@@ -282,13 +282,13 @@ fn told(
             writeln!(story.out, "  Step through it:       {}", paint.bold(&command))?;
         }
         Err(error) => {
-            let why = format!("{} can't be written: {error}", file.display());
+            let why = format!("cannot write {}: {error}", file.display());
             writeln!(story.out, "  {}", paint.bad(&why))?;
         }
     }
     writeln!(
         story.out,
-        "  The same test again:   {}",
+        "  Repeat this test:      {}",
         paint.bold(&format!("serverv2 rules test {folder} --seed {seed} --battles {}", number + 1))
     )?;
     let Tally { battles, steps, .. } = *tally;
@@ -296,7 +296,7 @@ fn told(
     Ok(Tested { battles, steps, wrong: Some(wrong), record: Some(record), file })
 }
 
-/// Tells the last steps, and gives back what came of all.
+/// Prints the last steps, and returns the outcome of the whole battle.
 fn last_steps(
     pool: &Arc<Pool>,
     record: &Record,
@@ -305,14 +305,14 @@ fn last_steps(
 ) -> io::Result<Option<Outcome>> {
     let length = record.steps.len();
     let first = length.saturating_sub(LAST);
-    // What fails has no answer, and may take long.
+    // Skip a step that faults: it has no reply, and may take a long time.
     let fails = matches!(wrong, Wrong::Fault(_));
     let mut told = Vec::new();
     let outcome = (length > 0 || !fails).then(|| {
         Outcome::of(pool, record, length - usize::from(fails), &mut |number, answer| {
             if number == 0 && first == 0 || number > first {
                 let mut text = Vec::new();
-                // Memory takes whatever is written.
+                // Writing to a `Vec` cannot fail.
                 _ = Story { out: &mut text, paint: story.paint }.told(answer);
                 told.push(text);
             }
@@ -327,7 +327,7 @@ fn last_steps(
     Ok(outcome.and_then(Result::ok))
 }
 
-/// What there is to know when nothing is wrong.
+/// Prints the summary of a passing test.
 fn summary(
     pool: &Arc<Pool>,
     tally: &Tally,
@@ -337,7 +337,7 @@ fn summary(
 ) -> io::Result<()> {
     let Tally { battles, steps, calls, took, longest, wins, reasons, hides, coverage } = tally;
     let all = format!(
-        "Nothing is wrong in {} with {}",
+        "No problems found in {} with {}",
         several(*battles, "battle"),
         several(*steps, "step")
     );
@@ -359,14 +359,14 @@ fn summary(
         out,
         "speed",
         &format!(
-            "{} steps a second; one takes {}, the slowest took {}",
+            "{} steps per second; mean {}, slowest {}",
             count(u64::try_from(speed).unwrap_or(u64::MAX)),
             ms(mean),
             ms(*longest)
         ),
     )?;
     let [first, second, draws] = wins.map(of_all);
-    line(out, "winners", &format!("player 0 {first}, player 1 {second}, nobody {draws}"))?;
+    line(out, "winners", &format!("player 0 {first}, player 1 {second}, draws {draws}"))?;
     let mut reasons: Vec<(&String, &u64)> = reasons.iter().collect();
     reasons.sort_by_key(|(_, number)| std::cmp::Reverse(**number));
     let ends: Vec<String> = reasons
@@ -377,7 +377,7 @@ fn summary(
     let others = if reasons.len() > REASONS_TOLD { ", …" } else { "" };
     line(out, "ends", &format!("{}{others}", ends.join(", ")))?;
     if let Some(bytes) = pool.memory() {
-        line(out, "memory", &format!("{} MB at most", bytes / 1_000_000))?;
+        line(out, "memory", &format!("{} MB peak", bytes / 1_000_000))?;
     }
     let gaps = coverage.gaps(pool.about(), matchups);
     if !gaps.is_empty() {
@@ -389,7 +389,7 @@ fn summary(
     if !hides {
         writeln!(
             out,
-            "\n  The rules have no `hidden`, so nobody looked whether a player sees too much."
+            "\n  The rules have no `hidden`, so views were not checked for leaked information."
         )?;
     }
     Ok(())

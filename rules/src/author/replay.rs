@@ -1,4 +1,4 @@
-//! `serverv2 rules replay`: tells a recorded battle, step by step.
+//! `serverv2 rules replay`: prints a recorded battle step by step.
 
 use std::io::{self, BufRead, Write};
 use std::sync::Arc;
@@ -16,25 +16,25 @@ use super::wrong::Wrong;
 use crate::pool::Pool;
 use crate::record::{Played, Record};
 
-/// How a battle is told.
+/// Options for [`replay()`].
 #[derive(Clone, Copy, Debug)]
 pub struct Replay {
-    /// Whether somebody sits there who says how it goes on; else all steps are told at once.
+    /// Whether to step through the battle with commands from the user. Otherwise all steps are printed at once.
     pub interactive: bool,
-    /// Whether the terminal shows colours.
+    /// Whether to use terminal colours.
     pub colours: bool,
 }
 
-/// What came of it.
+/// Result of [`replay()`].
 #[derive(Clone, Debug, PartialEq)]
 pub struct Replayed {
-    /// What is wrong with the battle by these rules, if anything is.
+    /// The problem found with these rules, if any.
     pub wrong: Option<Wrong>,
-    /// Whether all its steps could be taken, or as many as it took to show what is wrong.
+    /// Whether every step could be played, up to the end or to the problem.
     pub whole: bool,
 }
 
-/// Tells a battle. `input` is read only if the replay is interactive.
+/// Prints a battle. `input` is read only if the replay is interactive.
 pub fn replay(
     pool: &Arc<Pool>,
     recorded: &Recorded,
@@ -51,7 +51,7 @@ pub fn replay(
     all(pool, &recorded.record, &mut story)
 }
 
-/// What battle this is, and whether these rules are those that it was played by.
+/// Prints the battle's heading, and a warning if it was recorded with different rules.
 fn heading(pool: &Arc<Pool>, recorded: &Recorded, story: &mut Story<'_>) -> io::Result<()> {
     let (record, paint) = (&recorded.record, story.paint);
     let Played { id, version, digest, engine } = &record.rules;
@@ -61,25 +61,25 @@ fn heading(pool: &Arc<Pool>, recorded: &Recorded, story: &mut Story<'_>) -> io::
     let ours = Played::from(&**pool.bundle());
     if (&ours.digest, &ours.engine) != (digest, engine) {
         let parts = match judge(pool, recorded) {
-            Verdict::Same => "Nothing comes out differently.".into(),
-            Verdict::Plays => "All its steps can be taken.".into(),
-            Verdict::Mended => "What was wrong with it is mended.".into(),
-            Verdict::OtherMessages { step, what } => format!("They part at step {step}: {what}"),
-            Verdict::OtherEnd { before, now } => format!("It has another end: {before} → {now}"),
+            Verdict::Same => "The result is the same.".into(),
+            Verdict::Plays => "All its steps can be played.".into(),
+            Verdict::Mended => "The recorded problem is fixed.".into(),
+            Verdict::OtherMessages { step, what } => format!("The replay diverges at step {step}: {what}"),
+            Verdict::OtherEnd { before, now } => format!("The outcome differs: {before} → {now}"),
             Verdict::Stops { step, what } => {
-                format!("They part at step {step}, which is not offered: {what}")
+                format!("The replay diverges at step {step}, which is not offered: {what}")
             }
-            Verdict::Fails { step, .. } => format!("Something is wrong at step {step}."),
+            Verdict::Fails { step, .. } => format!("The replay fails at step {step}."),
             Verdict::Unreadable(reason) => reason,
         };
         let by =
-            format!("  It was played by other rules than those of {} {}.", ours.id, ours.version);
+            format!("  It was recorded with different rules from those of {} {}.", ours.id, ours.version);
         writeln!(story.out, "{}\n  {}\n", paint.odd(&by), cut(&parts, WIDTH - 2))?;
     }
     Ok(())
 }
 
-/// All steps, up to the first thing that is wrong.
+/// Prints all steps, up to the first problem.
 fn all(pool: &Arc<Pool>, record: &Record, story: &mut Story<'_>) -> io::Result<Replayed> {
     let mut battle = match Watched::begin(pool, record) {
         Ok(battle) => battle,
@@ -109,9 +109,9 @@ fn all(pool: &Arc<Pool>, record: &Record, story: &mut Story<'_>) -> io::Result<R
             }
             Err(Halt::NotOffered) => {
                 let why = if battle.is_over() {
-                    "The battle is over before this step."
+                    "The battle ended before this step."
                 } else {
-                    "This is not offered."
+                    "This action is not offered."
                 };
                 writeln!(story.out, "\n{}", story.paint.odd(why))?;
                 return Ok(Replayed { wrong: None, whole: false });
@@ -127,17 +127,19 @@ fn all(pool: &Arc<Pool>, record: &Record, story: &mut Story<'_>) -> io::Result<R
         writeln!(
             story.out,
             "\n{}",
-            story.paint.good(&format!("Nothing is wrong with it here. The file says: {first}"))
+            story.paint.good(&format!("No problem found in this replay. The recorded problem was: {first}"))
         )?;
     }
     Ok(Replayed { wrong: None, whole: true })
 }
 
-/// What is wrong with a battle that is known to fail, if only the further checks of `rules test` show it.
+/// For a battle that was recorded as failing, runs the extra checks of `rules test` and returns the failure that they
+/// find.
 pub(super) fn beside_others(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
     let fault = record.fault.as_ref()?;
     let fresh = pool.afresh().ok()?;
-    // A battle that failed in a cluster is not blamed for a mistake with which the cluster played on.
+    // Only the recorded problem counts. A battle that failed in a cluster may also contain mistakes that the cluster
+    // tolerated.
     let is_recorded = |failed: &Failed| fault.starts_with(&failed.wrong.title());
     unsteady(&fresh, &pool.afresh().ok()?, record)
         .or_else(|| failure(&fresh, record).filter(is_recorded))

@@ -1,4 +1,4 @@
-//! Checks that a battle comes out the same on a node where nobody looks at it and where it is restored from checkpoints.
+//! Checks that a battle has the same result on a node that computes no views and restores it from checkpoints.
 
 use std::sync::Arc;
 
@@ -11,7 +11,8 @@ use crate::pool::Pool;
 use crate::record::Record;
 use crate::table::{Refused, Table};
 
-/// Plays a battle twice: as usual, and without views but saved and loaded after each step. `None` if both agree.
+/// Plays a battle twice: normally, and without views but saved and loaded after each step. Returns `None` if both
+/// agree.
 pub(super) fn diverging(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
     let opening = Record { steps: Vec::new(), ..record.clone() };
     let (mut usual, _) = Table::replay(pool.clone(), &opening).ok()?;
@@ -33,7 +34,7 @@ pub(super) fn diverging(pool: &Arc<Pool>, record: &Record) -> Option<Failed> {
     None
 }
 
-/// Compares both after a step, and again after the twin has been restored.
+/// Compares the two battles after a step, and again after the twin has been restored.
 fn compare(
     usual: &Table,
     twin: &mut Table,
@@ -43,7 +44,7 @@ fn compare(
     let diverged =
         |is_restored, (place, usual, twin)| Wrong::Diverged { place, usual, twin, is_restored };
     if let Err(refused) = taken_by_twin {
-        let difference = ("what comes of it".into(), "goes on".into(), refused.to_string());
+        let difference = ("the result".into(), "no error".into(), refused.to_string());
         return Err(diverged(*is_restored, difference));
     }
     let difference_without = |part: &str, twin: &Table| {

@@ -1,16 +1,16 @@
-//! How text looks in a terminal: colours, widths, and values as an author writes them in JavaScript.
+//! Terminal formatting: colours, column widths, and values in JavaScript notation.
 //!
-//! Nothing that comes from rules, players or files moves the cursor or turns the direction of writing.
+//! Text from rules, players and files is escaped, so that it cannot move the cursor or change the text direction.
 
 use std::fmt::Write as _;
 
 use serde_json::Value as Json;
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
-/// Columns of a line.
+/// Line width, in columns.
 pub(super) const WIDTH: usize = 100;
 
-/// Paints text, if colours are wanted.
+/// Applies terminal colours, if they are enabled.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Paint {
     pub(super) colours: bool,
@@ -30,7 +30,7 @@ impl Paint {
         self.with("2", text)
     }
 
-    /// Several lines of our own text.
+    /// Dims trusted multi-line text, keeping its line breaks.
     pub(super) fn dim_lines(self, text: &str) -> String {
         text.lines().map(|line| self.dim(line)).collect::<Vec<_>>().join("\n")
     }
@@ -47,13 +47,13 @@ impl Paint {
         self.with("33", text)
     }
 
-    /// Each player has a colour of his own.
+    /// Colours text in the colour of the player in `seat`.
     pub(super) fn seat(self, seat: usize, text: &str) -> String {
         self.with(if seat == 0 { "36" } else { "35" }, text)
     }
 }
 
-/// Text in which each character only shows itself; a tab is two blanks.
+/// Escapes control and text-direction characters, and replaces each tab with two spaces.
 pub(super) fn plain(text: &str) -> String {
     let mut plain = String::with_capacity(text.len());
     for character in text.chars() {
@@ -71,7 +71,7 @@ fn acts(character: char) -> bool {
     character.is_control() || turns
 }
 
-/// As much of a text as fits into so many columns.
+/// Truncates text to `width` columns.
 pub(super) fn cut(text: &str, width: usize) -> String {
     let text = plain(text);
     if text.width() <= width {
@@ -88,7 +88,7 @@ pub(super) fn cut(text: &str, width: usize) -> String {
     kept + "…"
 }
 
-/// A text on at most so many lines, broken at blanks if there are some; all but the first are indented.
+/// Wraps text to at most `lines_max` lines, at spaces where possible. Continuation lines are indented.
 pub(super) fn wrapped(text: &str, width: usize, lines_max: usize) -> Vec<String> {
     let text = plain(text);
     let (mut rest, mut lines) = (text.as_str(), Vec::new());
@@ -112,14 +112,14 @@ pub(super) fn wrapped(text: &str, width: usize, lines_max: usize) -> Vec<String>
     }
 }
 
-/// A text with blanks behind it, so many columns wide.
+/// Pads text with trailing spaces to `width` columns.
 pub(super) fn padded(text: &str, width: usize) -> String {
     let text = plain(text);
     let blanks = width.saturating_sub(text.width());
     format!("{text}{:blanks$}", "")
 }
 
-/// A number as people read it: 12,345.
+/// Formats a number with thousands separators: 12,345.
 pub(super) fn count(number: u64) -> String {
     let digits = number.to_string();
     let mut grouped = String::new();
@@ -132,16 +132,16 @@ pub(super) fn count(number: u64) -> String {
     grouped
 }
 
-/// So many of something, which has an `s` if there are several: `1 step`, `2 steps`.
+/// Formats a count with its noun, adding `s` for the plural: `1 step`, `2 steps`.
 pub(super) fn several(number: u64, what: &str) -> String {
     format!("{} {what}{}", count(number), if number == 1 { "" } else { "s" })
 }
 
-/// A text of JSON on one line, as an author would write it in JavaScript, and only as much as is wanted.
+/// Formats JSON text on one line in JavaScript notation, truncated to `width` columns.
 pub(super) fn short(json: &str, width: usize) -> String {
     let mut shown = String::new();
     let mut rest = json;
-    // What is much longer is cut anyway, and may be very long.
+    // Stop early: the input may be very long, and the rest would be truncated anyway.
     while let Some(next) = rest.chars().next().filter(|_| shown.len() <= 4 * width) {
         if next == '"' {
             let end = closing(rest);
@@ -163,12 +163,12 @@ pub(super) fn short(json: &str, width: usize) -> String {
     cut(&shown, width)
 }
 
-/// The same of a value.
+/// Like [`short`], for a parsed value.
 pub(super) fn short_value(value: &Json, width: usize) -> String {
     short(&value.to_string(), width)
 }
 
-/// Behind which byte a text of JSON ends that begins here.
+/// Returns the offset just past the JSON string literal at the start of `json`.
 fn closing(json: &str) -> usize {
     let bytes = json.as_bytes();
     let mut at = 1;
@@ -197,13 +197,13 @@ fn quoted(text: &str) -> String {
     quoted
 }
 
-/// Whether a key needs no quotes.
+/// Returns whether a key can be written without quotes.
 pub(super) fn is_name(key: &str) -> bool {
     let is_letter = |it: char| it.is_alphabetic() || it == '_' || it == '$';
     key.starts_with(is_letter) && key.chars().all(|it| is_letter(it) || it.is_numeric())
 }
 
-/// Where a member of this object is found.
+/// Returns the path of the member `key` of the object at `path`.
 pub(super) fn member(path: &str, key: &str) -> String {
     match (is_name(key), path.is_empty()) {
         (true, true) => key.to_owned(),
@@ -212,14 +212,14 @@ pub(super) fn member(path: &str, key: &str) -> String {
     }
 }
 
-/// A whole value: on one line if it fits, else each part on its own.
+/// Formats a value in full: on one line if it fits, otherwise with one item per line.
 pub(super) fn whole(value: &Json, indent: usize) -> String {
     let mut text = String::new();
     spread(&mut text, value, indent, 0);
     text
 }
 
-/// `before`: columns that are taken on the line where the value begins, and `behind` its indentation.
+/// Appends a formatted value. `before` is the number of columns already used on its first line, after the indentation.
 fn spread(text: &mut String, value: &Json, indent: usize, before: usize) {
     let blanks = |text: &mut String, count: usize| text.extend(std::iter::repeat_n(' ', count));
     let line = short_value(value, usize::MAX / 8);
@@ -257,7 +257,7 @@ fn spread(text: &mut String, value: &Json, indent: usize, before: usize) {
     text.push(close);
 }
 
-/// A word of a command line as a shell has to get it.
+/// Quotes a command-line argument for the shell, if necessary.
 pub(super) fn shell(word: &str) -> String {
     let is_safe = |it: char| it.is_alphanumeric() || "/._-+=:@%,".contains(it);
     if !word.is_empty() && word.chars().all(is_safe) {

@@ -9,17 +9,17 @@ use super::wrong::Wrong;
 use crate::pool::Pool;
 use crate::record::{Moment, Record, Step};
 
-/// Shorter battles that are tried, by leaving steps out.
+/// Maximum number of attempts to shorten a battle by removing steps.
 const TRIES: u32 = 500;
-/// Battles of chance that are tried.
+/// Maximum number of random battles to try.
 const BATTLES: u64 = 500;
-/// How long it may take together: with slow rules fewer are tried.
+/// Time limit for shrinking. With slow rules, fewer attempts are made.
 const TIME: Duration = Duration::from_secs(5);
 
-/// The shortest battle found that fails like this one when it is played with `pool`.
+/// Returns the shortest battle found that fails in the same way when played on `pool`.
 pub(super) fn shortest(pool: &Arc<Pool>, failed: Failed, seed: u64) -> Failed {
     if failed.wrong == Wrong::Endless {
-        // All such battles are equally long.
+        // All endless battles have the same length.
         return failed;
     }
     let until = Instant::now() + TIME;
@@ -30,12 +30,12 @@ pub(super) fn shortest(pool: &Arc<Pool>, failed: Failed, seed: u64) -> Failed {
     if other.record.steps.len() < length { leave_out(other, until, fails) } else { other }
 }
 
-/// The same for a battle that fails only by this judgement.
+/// Shrinks a battle by removing steps, with `fails` as the failure check.
 pub(super) fn without_steps(failed: Failed, fails: impl Fn(&Record) -> Option<Failed>) -> Failed {
     leave_out(failed, Instant::now() + TIME, fails)
 }
 
-/// Leaves out stretches of steps, first long ones, as long as the rest fails in the same way.
+/// Removes runs of steps, longest first, as long as the rest fails in the same way.
 fn leave_out(failed: Failed, until: Instant, fails: impl Fn(&Record) -> Option<Failed>) -> Failed {
     let (way, mut best) = (failed.wrong.way(), failed);
     let mut tries = 0;
@@ -64,7 +64,7 @@ fn leave_out(failed: Failed, until: Instant, fails: impl Fn(&Record) -> Option<F
             stretch /= 2;
         }
     }
-    // Chance and time of the steps that are left out are missed by nobody.
+    // Renumber the draws and times, to close the gaps that the removed steps left.
     let mut moment = best.record.start;
     let steps = best.record.steps.iter().map(|step| {
         moment = Moment { draw: moment.draw.wrapping_add(1), at: moment.at.saturating_add(1_000) };
@@ -76,7 +76,7 @@ fn leave_out(failed: Failed, until: Instant, fails: impl Fn(&Record) -> Option<F
     }
 }
 
-/// Looks for another battle that fails in the same way after fewer steps.
+/// Searches random battles for one that fails in the same way in fewer steps.
 fn by_chance(pool: &Arc<Pool>, failed: Failed, until: Instant, seed: u64) -> Failed {
     let (way, mut best) = (failed.wrong.way(), failed);
     let matchups = Matchups::like(pool, &best.record);

@@ -1,4 +1,4 @@
-//! Steps through a battle as somebody at a terminal wants it, and plays on from any choice.
+//! Interactive replay: steps through a battle in the terminal, and can branch off at any choice.
 
 use std::io::{self, BufRead, Read as _};
 use std::path::Path;
@@ -18,25 +18,25 @@ use crate::record::{Deed, Record, Step};
 use crate::table::{Refused, Stopped, Table};
 
 const HELP: &str =
-    "  Enter   next step       v 0      all that player 0 sees   c       what may be chosen
-  b       one step back   v state  the whole state          c 0 3   player 0 takes his third choice
-  NUMBER  that step       w FILE   write the battle         q       quit";
-/// Bytes of one line that is typed.
+    "  Enter   next step       v 0      player 0's full view     c       list the choices
+  b       previous step   v state  the full state           c 0 3   play player 0's third choice
+  NUMBER  go to step      w FILE   save the battle          q       quit";
+/// Maximum length of an input line, in bytes.
 const LINE_MAX: u64 = 4_096;
 
-/// A battle that somebody looks at.
+/// State of an interactive replay.
 struct Stepping<'a, 'b> {
     pool: &'a Arc<Pool>,
     story: &'a mut Story<'b>,
     table: Table,
-    /// The step that the table did not take, and why.
+    /// The step that could not be played, and the reason.
     stopped: Option<(Step, Refused)>,
-    /// What is wrong only beside other battles.
+    /// A failure that only the extra checks of `rules test` reveal.
     beside: Option<Failed>,
     at: usize,
 }
 
-/// Shows the start, then does what is typed, until there is no more.
+/// Shows the start of the battle, then runs commands until the user quits or the input ends.
 pub(super) fn step_through(
     pool: &Arc<Pool>,
     record: &Record,
@@ -88,7 +88,7 @@ fn tell(wrong: &Wrong, pool: &Arc<Pool>, story: &mut Story<'_>) -> io::Result<()
 }
 
 impl Stepping<'_, '_> {
-    /// The last step that can be looked at: the one that was not taken is one.
+    /// Returns the last step that can be shown, including one that could not be played.
     fn last(&self) -> usize {
         self.taken() + usize::from(self.stopped.is_some())
     }
@@ -97,7 +97,7 @@ impl Stepping<'_, '_> {
         self.table.record().steps.len()
     }
 
-    /// What is wrong at this step.
+    /// Returns the problem at this step, if any.
     fn wrong_at(&self, at: usize) -> Option<Wrong> {
         if let Some(Failed { record, wrong }) = &self.beside {
             return (record.steps.len() == at).then(|| wrong.clone());
@@ -113,7 +113,7 @@ impl Stepping<'_, '_> {
             .or_else(|| is_endless.then_some(Wrong::Endless))
     }
 
-    /// The first thing that is wrong.
+    /// Returns the first problem in the battle.
     fn wrong(&self) -> Option<Wrong> {
         (0..=self.last()).find_map(|at| self.wrong_at(at))
     }
@@ -122,7 +122,7 @@ impl Stepping<'_, '_> {
         writeln!(self.story.out, "{}", self.story.paint.odd(text))
     }
 
-    /// The step where we are.
+    /// Prints the current step.
     fn show(&mut self) -> io::Result<()> {
         let wrong = self.wrong_at(self.at);
         let step = match self.at.checked_sub(1) {
@@ -143,7 +143,7 @@ impl Stepping<'_, '_> {
                 self.story.end(answer.end.as_ref(), left)?;
             }
         } else if let Some((_, Refused::NotOffered { .. })) = &self.stopped {
-            self.say("       This is not offered: the battle can't go on as it was recorded.")?;
+            self.say("       This action is not offered: the battle cannot continue as recorded.")?;
         }
         match wrong {
             Some(wrong) => tell(&wrong, self.pool, self.story),
@@ -154,7 +154,7 @@ impl Stepping<'_, '_> {
     fn obey(&mut self, word: &str, rest: &str) -> io::Result<()> {
         match word {
             "" | "n" if self.at < self.last() => self.go(self.at + 1),
-            "" | "n" => self.say("This is the last step. c shows what may be chosen, q quits."),
+            "" | "n" => self.say("This is the last step. c lists the choices, q quits."),
             "b" if self.at > 0 => self.go(self.at - 1),
             "b" => self.say("This is the start."),
             "v" => self.view(rest),
@@ -164,7 +164,7 @@ impl Stepping<'_, '_> {
             _ => match word.parse::<usize>() {
                 Ok(step) if step <= self.last() => self.go(step),
                 Ok(_) => self.say(&format!("The last step is {}.", self.last())),
-                Err(_) => self.say(&format!("'{}' is no command. ? lists them.", cut(word, 20))),
+                Err(_) => self.say(&format!("Unknown command '{}'. ? lists the commands.", cut(word, 20))),
             },
         }
     }
@@ -174,10 +174,10 @@ impl Stepping<'_, '_> {
         self.show()
     }
 
-    /// A whole view, or the state.
+    /// Prints a full view, or the state.
     fn view(&mut self, of: &str) -> io::Result<()> {
         let Some(answer) = self.table.answers().get(self.at) else {
-            return self.say("Nobody sees anything behind this step.");
+            return self.say("There are no views after this step.");
         };
         let state = || serde_json::from_str::<Json>(answer.state.as_ref()?.get()).ok();
         let seen = match of {
@@ -187,16 +187,16 @@ impl Stepping<'_, '_> {
         };
         match seen {
             Some(seen) => writeln!(self.story.out, "  {}", whole(&seen, 2)),
-            None => self.say("See what: v 0, v 1, v spectator, v report, or v state."),
+            None => self.say("Usage: v 0, v 1, v spectator, v report, or v state."),
         }
     }
 
-    /// Lists what may be chosen, or chooses.
+    /// Lists the choices, or plays one.
     fn choices(&mut self, rest: &str) -> io::Result<()> {
         let words: Vec<Option<usize>> =
             rest.split_whitespace().map(|word| word.parse().ok()).collect();
         let Some(answer) = self.table.answers().get(self.at) else {
-            return self.say("Nobody may choose anything behind this step.");
+            return self.say("There are no choices after this step.");
         };
         match words[..] {
             [] | [Some(0 | 1)] => {
@@ -224,14 +224,14 @@ impl Stepping<'_, '_> {
                 match choice {
                     Some(choice) => self.play(seat, choice),
                     None => self
-                        .say(&format!("Player {seat} has no choice {number} here. c lists all.")),
+                        .say(&format!("Player {seat} has no choice {number} here. c lists the choices.")),
                 }
             }
-            _ => self.say("c lists what may be chosen; c 0 3 chooses the third for player 0."),
+            _ => self.say("c lists the choices; c 0 3 plays player 0's third choice."),
         }
     }
 
-    /// Chooses, and forgets what came behind this step.
+    /// Plays a choice, discarding the steps after the current one.
     fn play(&mut self, seat: usize, choice: Json) -> io::Result<()> {
         let mut record = self.table.record().clone();
         record.steps.truncate(self.at);
@@ -241,13 +241,13 @@ impl Stepping<'_, '_> {
         let played = again(&record).and_then(|mut table| {
             match table.play(seat, Deed::Choose(choice.clone()), last.at.saturating_add(1_000)) {
                 Ok(()) => Ok((table, None)),
-                // Behind a failure nothing can be asked.
+                // A battle cannot be used after a failure, so rebuild it.
                 Err(why) => again(&record).map(|table| (table, Some(why))),
             }
         });
         let (table, refused) = match played {
             Ok(played) => played,
-            Err(fault) => return self.say(&format!("It can't be played again: {fault}")),
+            Err(fault) => return self.say(&format!("Cannot replay the battle: {fault}")),
         };
         let moment = crate::record::Moment {
             draw: last.draw.wrapping_add(1),
@@ -259,14 +259,14 @@ impl Stepping<'_, '_> {
         self.go(self.at + 1)
     }
 
-    /// Writes the battle as it was played here.
+    /// Saves the battle as played in this session.
     fn write(&mut self, file: &str) -> io::Result<()> {
         if file.is_empty() {
-            return self.say("Write it where: w FILE");
+            return self.say("Usage: w FILE");
         }
         let file = Path::new(file);
         if file.exists() && Recorded::read(file).is_err() {
-            return self.say("That file is there and is no recorded battle. Take another name.");
+            return self.say("That file exists and is not a recorded battle. Choose another name.");
         }
         let mut record = self.table.record().clone();
         if let Some((step, Refused::Fault(_))) = &self.stopped {
@@ -275,8 +275,8 @@ impl Stepping<'_, '_> {
         record.fault = self.wrong().map(|wrong| wrong.text(self.pool.bundle()));
         let written = Recorded::played(self.pool, record).map_err(io::Error::other);
         match written.and_then(|recorded| recorded.write(file)) {
-            Ok(()) => self.say(&format!("{} has it.", file.display())),
-            Err(error) => self.say(&format!("It can't be written: {error}")),
+            Ok(()) => self.say(&format!("Saved to {}.", file.display())),
+            Err(error) => self.say(&format!("Cannot write the file: {error}")),
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Tells a battle in a terminal: who chose what, who was told what, what changed in what each player sees, and what went
-//! wrong where.
+//! Prints a battle in the terminal: choices, messages, changes to each player's view, and problems with their source
+//! locations.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -17,29 +17,29 @@ use crate::call::{Answer, End, Fault};
 use crate::record::{Deed, Record, Step};
 use crate::trace::Place;
 
-/// Where what came of a step begins, and what it is about.
+/// Indentation of a step's details, followed by the width of their label.
 const INDENT: usize = 7;
 const LABEL: usize = 15;
-/// Lines of one kind below one step.
+/// Maximum number of lines per label under one step.
 const LINES_MAX: usize = 12;
-/// Lines of one message or one change, and columns of them together.
+/// Maximum number of lines for one message or change, followed by the width of each line.
 const WRAPPED_MAX: usize = 3;
 const ROOM: usize = WIDTH - INDENT - LABEL;
-/// Places of an exception, and lines of the console before it.
+/// Maximum number of stack frames of an exception, and of console lines before it.
 const PLACES_MAX: usize = 8;
 const LOG_MAX: usize = 10;
 
-/// What each viewer sees, by his name.
+/// Each viewer's view, by viewer name.
 pub(super) type Views = BTreeMap<String, Json>;
 
-/// Writes all this.
+/// Prints the parts of a battle.
 pub(super) struct Story<'a> {
     pub(super) out: &'a mut dyn Write,
     pub(super) paint: Paint,
 }
 
 impl Story<'_> {
-    /// Who plays, with what.
+    /// Prints the players, their teams and the rule set.
     pub(super) fn players(&mut self, record: &Record) -> io::Result<()> {
         for (seat, player) in record.players.iter().enumerate() {
             let with = match &player.team {
@@ -60,7 +60,7 @@ impl Story<'_> {
         writeln!(self.out)
     }
 
-    /// What was done; `None`: the battle began.
+    /// Prints a step's action. `None` is the start of the battle.
     pub(super) fn step(
         &mut self,
         number: usize,
@@ -71,7 +71,7 @@ impl Story<'_> {
             true => self.paint.bad(&format!("✗{number:>4}")),
             false => self.paint.dim(&format!("{number:>5}")),
         };
-        let Some(step) = step else { return writeln!(self.out, "{number}  the battle begins") };
+        let Some(step) = step else { return writeln!(self.out, "{number}  the battle starts") };
         let player = self.paint.seat(step.seat, &format!("player {}", step.seat));
         writeln!(self.out, "{number}  {player} {}", self.paint.bold(&deed(step, WIDTH - 24)))
     }
@@ -85,7 +85,7 @@ impl Story<'_> {
         writeln!(self.out, "{:INDENT$}{label}{text}", "")
     }
 
-    /// Lines behind one label, and how many there would be more.
+    /// Prints lines under one label, followed by the number of lines omitted.
     fn lines(&mut self, label: &str, seat: Option<usize>, lines: &[String]) -> io::Result<()> {
         for (place, text) in lines.iter().take(LINES_MAX).enumerate() {
             for (part, line) in wrapped(text, ROOM, WRAPPED_MAX).iter().enumerate() {
@@ -98,7 +98,7 @@ impl Story<'_> {
         }
     }
 
-    /// The messages of a step, and what the rules wrote to the console.
+    /// Prints the messages of a step, and the console output of the rules.
     pub(super) fn told(&mut self, answer: &Answer) -> io::Result<()> {
         let mut groups: Vec<(Option<usize>, Vec<String>)> = Vec::new();
         for told in &answer.messages {
@@ -112,20 +112,20 @@ impl Story<'_> {
         }
         for (to, lines) in groups {
             let label =
-                to.map_or_else(|| "both are told".to_owned(), |seat| format!("{seat} is told"));
+                to.map_or_else(|| "to both".to_owned(), |seat| format!("to player {seat}"));
             self.lines(&label, to, &lines)?;
         }
         self.logged(&answer.log)
     }
 
-    /// What the rules wrote to the console.
+    /// Prints the console output of the rules.
     fn logged(&mut self, log: &[String]) -> io::Result<()> {
         let lines: Vec<String> =
             log.iter().flat_map(|text| text.lines()).map(|it| cut(it, WIDTH - 20)).collect();
         self.lines("console", None, &lines[lines.len().saturating_sub(LOG_MAX)..])
     }
 
-    /// What changed in what each player sees; `None`: everything is new.
+    /// Prints the changes to each player's view. If `before` is `None`, prints the full views.
     pub(super) fn seen(&mut self, before: Option<&Views>, now: &Views) -> io::Result<()> {
         let view = |views: &Views, name| views.get(name).cloned().unwrap_or_default();
         let [first, second] = ["0", "1"].map(|name| match before {
@@ -137,7 +137,7 @@ impl Story<'_> {
                 let (view, mut lines) = (view(now, name), Vec::new());
                 parts(&mut lines, "", &view);
                 match view {
-                    // Of a large one the beginning of each member says more than the first member alone.
+                    // For a large view, the start of every member is more useful than all of the first member.
                     Json::Object(members) if lines.len() > 2 * LINES_MAX => members
                         .iter()
                         .map(|(key, value)| {
@@ -158,13 +158,13 @@ impl Story<'_> {
         self.lines("1 sees", Some(1), &only(&second, &first))
     }
 
-    /// How the battle ended, or that it did not.
+    /// Prints the battle's outcome, or that it is unfinished.
     pub(super) fn end(&mut self, end: Option<&End>, left: Option<usize>) -> io::Result<()> {
         let text = format!("{:INDENT$}{}", "", ended(end, left));
         writeln!(self.out, "{}", self.paint.good(&text))
     }
 
-    /// What is wrong, with the author's lines. `place`: where it is, behind the title.
+    /// Prints a problem with an excerpt of the author's source. `place` is appended to the title.
     pub(super) fn wrong(&mut self, wrong: &Wrong, place: &str, bundle: &Bundle) -> io::Result<()> {
         let title = self.paint.bold(&wrong.title());
         writeln!(self.out, "{} {title}{place}\n", self.paint.bad("✗"))?;
@@ -185,7 +185,7 @@ impl Story<'_> {
         }
     }
 
-    /// Where an exception came from, and the lines around the innermost place that the author wrote himself.
+    /// Prints an exception's stack trace, and the source around the innermost frame in the author's own code.
     fn places(&mut self, stack: &str, bundle: &Bundle) -> io::Result<()> {
         if stack.is_empty() {
             return Ok(());
@@ -208,7 +208,7 @@ impl Story<'_> {
         let is_there = |(number, line): &(u32, String)| {
             *number == place.line && column <= line.chars().count() + 1
         };
-        // Of a line that is very long the beginning says nothing.
+        // Skip the excerpt if the column is beyond the available text, as on a very long line.
         if !lines.iter().any(is_there) {
             return Ok(());
         }
@@ -236,17 +236,17 @@ impl Story<'_> {
         Ok(())
     }
 
-    /// What usually lets a battle depend on others.
+    /// Prints the usual cause of a battle depending on other battles.
     fn outside(&mut self, bundle: &Bundle) -> io::Result<()> {
         writeln!(self.out)?;
         writeln!(
             self.out,
-            "  Usually something is kept outside the state: a variable at the top of a file belongs to all"
+            "  The usual cause is data kept outside the state: a top-level variable is shared by all"
         )?;
-        writeln!(self.out, "  battles. Keep it in what start() gives.")?;
+        writeln!(self.out, "  battles. Keep the data in the state that start() returns.")?;
         let kept = kept_outside(bundle);
         if !kept.is_empty() {
-            writeln!(self.out, "  It may be one of these:")?;
+            writeln!(self.out, "  Possible causes:")?;
         }
         for (place, line) in kept {
             writeln!(self.out, "    {}  {}", self.paint.dim(&place), cut(&line, 60))?;
@@ -255,7 +255,7 @@ impl Story<'_> {
     }
 }
 
-/// Tells why rules can't be loaded, with the author's lines.
+/// Prints why rules failed to load, with an excerpt of the author's source.
 pub fn unloadable(
     bundle: &Bundle,
     fault: &Fault,
@@ -264,38 +264,38 @@ pub fn unloadable(
 ) -> io::Result<()> {
     let out = &mut IgnoreClosedPipe(out);
     let paint = Paint { colours };
-    let title = paint.bold(&format!("{} {} can't be loaded", bundle.id, bundle.version));
+    let title = paint.bold(&format!("{} {} failed to load", bundle.id, bundle.version));
     writeln!(out, "{} {title}\n", paint.bad("✗"))?;
     Story { out, paint }.reason(&Wrong::Fault(fault.clone()), bundle)
 }
 
-/// What a player did. The choice has so many columns.
+/// Describes a player's action. The choice is truncated to `width` columns.
 fn deed(step: &Step, width: usize) -> String {
     match &step.deed {
         Deed::Choose(choice) => format!("chooses {}", short_value(choice, width)),
-        Deed::Timeout(_) => "does not choose: his time is up".into(),
-        Deed::Leave(_) => "leaves for good, and has lost".into(),
+        Deed::Timeout(_) => "runs out of time".into(),
+        Deed::Leave(_) => "leaves the battle and loses".into(),
     }
 }
 
-/// Who did what.
+/// Describes a step: the player and their action.
 pub(super) fn action(step: &Step, width: usize) -> String {
     format!("player {} {}", step.seat, deed(step, width))
 }
 
-/// How a battle ended, in a few words. `left`: who left it.
+/// Describes a battle's outcome briefly. `left` is the seat of the player who left, if any.
 pub(super) fn ended(end: Option<&End>, left: Option<usize>) -> String {
     match (end, left) {
         (Some(End { winner: Some(winner), reason }), _) => {
             format!("player {winner} wins: {reason}")
         }
         (Some(End { winner: None, reason }), _) => format!("a draw: {reason}"),
-        (None, Some(left)) => format!("player {} wins: the other one has left", 1 - left.min(1)),
-        (None, None) => "it goes on".into(),
+        (None, Some(left)) => format!("player {} wins: the opponent left", 1 - left.min(1)),
+        (None, None) => "unfinished".into(),
     }
 }
 
-/// Each part of a value that fits into a line.
+/// Splits a value into parts that each fit on one line.
 fn parts(lines: &mut Vec<String>, path: &str, value: &Json) {
     let text = short_value(value, usize::MAX / 8);
     if path.width() + 2 + text.width() <= ROOM && !path.is_empty() {

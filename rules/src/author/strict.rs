@@ -1,4 +1,4 @@
-//! Checks that `rules test` adds to those of a replay: mistakes with which a cluster would play on.
+//! Checks that `rules test` runs in addition to those of a replay. They find mistakes that a cluster would tolerate.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::wrong::{Wrong, secret_shown, secrets};
 use crate::call::{Answer, Viewer};
 use crate::record::Player;
 
-/// What is wrong with an answer. `before` has the views after the previous call; it is empty at the start.
+/// Returns the first mistake in a reply. `before` holds the views after the previous call, and is empty at the start.
 pub(super) fn mistake(
     answer: &Answer,
     before: BTreeMap<String, Json>,
@@ -21,7 +21,7 @@ pub(super) fn mistake(
     shown_to_spectators(answer, players).or_else(|| misfit(answer, before))
 }
 
-/// A player can ask a spectator, so what is hidden from either player is hidden from spectators.
+/// A spectator can pass information to a player, so anything hidden from either player must be hidden from spectators.
 fn shown_to_spectators(answer: &Answer, players: &[Player; 2]) -> Option<Wrong> {
     let hidden: Vec<&Json> =
         (0..2).flat_map(|seat| secrets(answer, seat, &players[seat].team)).collect();
@@ -29,7 +29,7 @@ fn shown_to_spectators(answer: &Answer, players: &[Player; 2]) -> Option<Wrong> 
     Some(Wrong::ShownToSpectators { what, place })
 }
 
-/// The first change whose path does not exist in the view that it is applied to.
+/// Reports the first change whose path does not exist in the view that it is applied to.
 fn misfit(answer: &Answer, mut views: BTreeMap<String, Json>) -> Option<Wrong> {
     for told in &answer.messages {
         views.extend(told.views.clone().unwrap_or_default());
@@ -39,7 +39,8 @@ fn misfit(answer: &Answer, mut views: BTreeMap<String, Json>) -> Option<Wrong> {
                 let path = short_value(&change.path.clone().into(), 60);
                 let kind = short(&Json::from(&*told.kind).to_string(), 40);
                 return Some(Wrong::Misuse(format!(
-                    "changes() returns the path {path} for the message {kind}, and the view of {viewer} has no such place"
+                    "changes() returns the path {path} for the message {kind}, but the view of {viewer} has no \
+                     such path"
                 )));
             }
         }
