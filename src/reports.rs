@@ -1,17 +1,15 @@
-//! Battle reports outside the log: playing ended battles once more for an observer, deleting what is
-//! old, and answering questions.
+//! Battle report processing outside the Raft log: replaying ended battles from an observer's view, deleting old
+//! reports, and serving queries.
 //!
-//! That a battle has a report, and what it says of the end, the log has decided already
-//! (`serverv2-machine`, `reports.rs`). Here stands what comes after it: `renderer.rs` attaches the
-//! messages, `keeper.rs` sweeps, `queries.rs` says what can be asked, `embedded.rs` reads, `names.rs` finds
-//! players by parts of their names.
+//! The state machine has already decided whether a battle has a report and recorded its outcome (`serverv2-machine`,
+//! `reports.rs`). This module does the rest: `renderer.rs` attaches the messages, `sweeper.rs` deletes old reports,
+//! `queries.rs` defines the queries, `embedded.rs` implements them, and `names.rs` finds players by part of their name.
 //!
-//! Where a database keeps the players, reports are written, swept and read there instead
-//! (`postgres.rs`); `opener.rs` makes the rows of battles that begin, and the renderer writes
-//! what a battle came to.
+//! If players are stored in a database, reports are written, swept and read there instead (`postgres.rs`). `opener.rs`
+//! inserts a row when a battle starts, and the renderer writes its outcome.
 //!
-//! Players' ratings, which change with the end of a battle, are asked in `ratings.rs`. They are there with and
-//! without reports.
+//! Player ratings, which change when a battle ends, are queried through `ratings.rs`. They are available even if
+//! reports are disabled.
 
 mod embedded;
 mod keeper;
@@ -49,26 +47,26 @@ pub(crate) use queries::{
 pub(crate) use ratings::{Placed, Rated, RatingStatistics, Ratings};
 pub(crate) use rendering::{Played, ReportBody, watch};
 
-/// What this process does for reports, and has done.
+/// This node's report services and counters.
 pub(crate) struct LocalReports {
     cluster: Cluster,
     orders: SyncSender<RoomId>,
-    /// Battles that have begun here, where a database is to be told.
+    /// Queue of battles that started on this node and need a row in the database.
     openings: Option<tokio::sync::mpsc::Sender<RoomId>>,
     names: Arc<LocalNames>,
-    /// Where they are read from.
+    /// The storage from which reports are read.
     pub(crate) kept: Arc<dyn Reports>,
-    /// The same, if it is a database.
+    /// The same storage, if it is a database.
     pub(crate) database: Option<Arc<PostgresReports>>,
     /// Battles that were recorded while they were played.
     pub(crate) recordings: Arc<Recordings>,
-    /// What became of them.
+    /// Counters of report outcomes.
     pub(crate) counters: Arc<ReportCounters>,
-    /// What players' battles say of their strength.
+    /// Player ratings.
     pub(crate) ratings: Ratings,
 }
 
-/// What became of reports whose home is this node, since its start.
+/// Outcomes of the reports that this node has coordinated since it started.
 #[derive(Default)]
 pub(crate) struct ReportCounters {
     stored: AtomicU64,
@@ -79,7 +77,7 @@ pub(crate) struct ReportCounters {
 }
 
 impl ReportCounters {
-    /// By outcome.
+    /// Returns the counts by outcome.
     pub(crate) fn read(&self) -> [(&'static str, u64); 5] {
         [
             ("stored", self.stored.load(Ordering::Relaxed)),
@@ -105,7 +103,7 @@ impl ReportCounters {
 }
 
 impl LocalReports {
-    /// Starts the renderer's thread, which ends when this is dropped.
+    /// Starts the renderer thread, which exits when the returned value is dropped.
     pub(crate) fn start(
         cluster: &Cluster,
         engines: &Engines,
@@ -113,7 +111,7 @@ impl LocalReports {
     ) -> std::io::Result<Arc<Self>> {
         let database =
             database.map(|database| Arc::new(PostgresReports::new(cluster.clone(), database)));
-        // What finds no place is found by looking.
+        // Reports that do not fit in the channel are found by polling.
         let (orders, ordered) = sync_channel(PENDING_REPORTS_MAX as usize);
         let counters = Arc::<ReportCounters>::default();
         let recordings = Arc::<Recordings>::default();
@@ -151,29 +149,29 @@ impl LocalReports {
         }))
     }
 
-    /// A battle has begun whose home is this node, or has come here.
+    /// Handles a battle that has started with this node as its coordinator, or has moved to this node.
     pub(crate) fn opened(&self, room: RoomId) {
         let Some(openings) = &self.openings else { return };
-        // Full: the row will be made at the battle's end.
+        // If the queue is full, the row is inserted when the battle ends.
         let _ = openings.try_send(room);
     }
 
-    /// A battle has just been paired whose home is this node: it has a report, or there is no place for one.
+    /// Handles a newly paired battle that this node coordinates. Counts it if there was no capacity for its report.
     pub(crate) fn paired(&self, room: RoomId) {
         self.opened(room);
         let without = self.cluster.read(|machine, records| {
-            // It may have ended meanwhile, and be written already.
+            // The battle may already have ended and its report been written.
             let runs = machine.room(room).is_some_and(|room| room.is_live());
             let report = || ReportsView::of(records).find(ReportId::of(room));
             runs && machine.reports_enabled() && report().is_none()
         });
         if without.value {
             self.counters.no_report.fetch_add(1, Ordering::Relaxed);
-            seldom!(warn, ""; room.id = %room, "too many reports are kept or wait: a battle gets none");
+            seldom!(warn, ""; room.id = %room, "too many reports are stored or pending; this battle gets no report");
         }
     }
 
-    /// A report was closed; told in log order.
+    /// Handles a closed report. Called in log order.
     pub(crate) fn closed(&self, me: NodeId, room: RoomId, home: NodeId, messages: ReportMessages) {
         self.names.counted(room);
         if home != me {
@@ -184,23 +182,23 @@ impl LocalReports {
                 self.counters.missing(why);
                 seldom!(warn, why; room.id = %room, %why, "a report will have no messages");
             }
-            // Full: it is found by looking.
+            // If the queue is full, the report is found by polling.
             ReportMessages::Pending => drop(self.orders.try_send(room)),
             ReportMessages::None | ReportMessages::Stored(_) => {}
         }
     }
 
-    /// An entry was applied; told in log order, before its effects.
+    /// Handles an applied entry. Called in log order, before the entry's effects.
     pub(crate) fn applied(&self, entry: &AppliedEntry) {
         self.names.applied(entry);
     }
 
-    /// A player was erased; told in log order.
+    /// Handles an erased player. Called in log order.
     pub(crate) fn erased(&self, player: PlayerId) {
         self.names.erased(player);
     }
 
-    /// Effects were skipped.
+    /// Handles skipped effects.
     pub(crate) fn skipped(&self, index: u64) {
         self.names.skipped(index);
     }

@@ -1,5 +1,5 @@
-//! Which server Sentinels call the primary. All are asked at once, and what most of them say comes first: one that is cut off
-//! from the others may still name the former primary.
+//! Discovers the primary through Sentinels. All are queried concurrently and the most common reply is preferred,
+//! because a partitioned Sentinel may still report the old primary.
 
 use std::cmp::Reverse;
 use std::time::Duration;
@@ -12,7 +12,8 @@ use redis::{
 
 use crate::addresses::redis::{Address, Watched};
 
-/// Who is to be connected to, the best first: whom the address names, or whom Sentinels name that stand there.
+/// Returns the servers to connect to, best first: those in the address or, if those are Sentinels, the primaries that
+/// they report.
 pub(super) async fn servers(
     address: &Address,
     timeout: Duration,
@@ -20,7 +21,7 @@ pub(super) async fn servers(
     let Some(watched) = address.watched() else { return Ok(address.servers().to_vec()) };
     let asking = address.servers().iter().map(|sentinel| async move {
         let asked = tokio::time::timeout(timeout, ask(sentinel, watched, timeout)).await;
-        asked.unwrap_or_else(|_| Err((ErrorKind::Io, "no Sentinel has answered in time").into()))
+        asked.unwrap_or_else(|_| Err((ErrorKind::Io, "no Sentinel responded in time").into()))
     });
     let (mut named, mut last) = (Vec::<(usize, ConnectionInfo)>::new(), None);
     for told in join_all(asking).await {
@@ -39,7 +40,8 @@ pub(super) async fn servers(
     }
 }
 
-/// Whom one of them names. User, password, database and TLS there are those of the address.
+/// Asks one Sentinel for the primary. The result has the user, password, database and TLS settings of the configured
+/// address.
 async fn ask(
     sentinel: &ConnectionInfo,
     watched: &Watched,
@@ -61,7 +63,7 @@ async fn ask(
     question.arg("GET-MASTER-ADDR-BY-NAME").arg(&watched.name);
     let named: Option<(String, u16)> = question.query_async(&mut connection).await?;
     let Some((host, port)) = named else {
-        let what = "the Sentinels watch nobody by the name that REDIS_SENTINEL_MASTER has";
+        let what = "the Sentinels do not monitor a master with the name in REDIS_SENTINEL_MASTER";
         return Err((ErrorKind::InvalidClientConfig, what).into());
     };
     let place = match sentinel.addr() {
@@ -76,7 +78,7 @@ async fn ask(
     Ok(sentinel.clone().set_addr(place))
 }
 
-/// Whether Sentinels name another server than this one by now.
+/// Returns whether the Sentinels now report a primary other than `server`.
 pub(super) async fn name_another(
     address: &Address,
     server: &ConnectionAddr,

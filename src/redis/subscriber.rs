@@ -1,9 +1,8 @@
-//! What others publish: a connection of its own that subscribes, and subscribes again when it was lost. What was
-//! published meanwhile is lost: Redis keeps none of it.
+//! Pub/sub subscriber. Uses its own connection and resubscribes when that is lost. Redis does not store messages, so
+//! those published in between are lost.
 //!
-//! A connection that says nothing may be dead, so it is asked for a sign of life at intervals. It is also made anew
-//! whenever that for commands was: there may be another server behind the address since a failover, and this one may hear
-//! nothing more.
+//! A silent connection may be dead, so it is pinged periodically. It is also replaced whenever the command connection
+//! is: after a failover the address may lead to another server, and the old one may receive no more messages.
 
 use std::time::{Duration, Instant};
 
@@ -16,19 +15,19 @@ use tracing::{debug, info, warn};
 use super::keeper::{GOOD_AFTER, PATIENCE, PAUSE_MAX, jittered};
 use super::{Redis, sentinel};
 
-/// How often it is asked for a sign of life.
+/// Interval between pings.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// What is subscribed to.
+/// The channels to subscribe to.
 #[derive(Clone, Debug)]
 pub struct Wanted {
-    /// One channel by its name.
+    /// A channel name.
     pub channel: String,
-    /// Channels that match.
+    /// A channel pattern.
     pub pattern: Option<String>,
 }
 
-/// Hands over whatever comes, with the name of its channel; must not block.
+/// Subscribes and passes each message, with its channel name, to the callback, which must not block.
 pub async fn keep(redis: Redis, wanted: Wanted, mut hear: impl FnMut(&str, Vec<u8>) + Send) {
     let first_pause = redis.0.first_pause;
     let mut pause = first_pause;
@@ -36,12 +35,12 @@ pub async fn keep(redis: Redis, wanted: Wanted, mut hear: impl FnMut(&str, Vec<u
     let log = &redis.0.log.deaf;
     let mut is_first = true;
     loop {
-        // The first one of all is found while this one subscribes.
+        // The first command connection is established concurrently with this subscription.
         let of = redis.presence().connection.max(1);
         let ended = match timeout(redis.0.timeout * PATIENCE, subscribe(&redis, &wanted)).await {
             Ok(Ok(subscription)) => {
                 if log.over() || is_first {
-                    info!(redis = %redis.address(), "other nodes are heard through Redis");
+                    info!(redis = %redis.address(), "subscribed to other nodes' messages through Redis");
                 }
                 is_first = false;
                 let began = Instant::now();
@@ -49,27 +48,27 @@ pub async fn keep(redis: Redis, wanted: Wanted, mut hear: impl FnMut(&str, Vec<u
                 tokio::select! {
                     () = follow(subscription, redis.0.timeout, &mut hear) => {}
                     _ = anew => {
-                        debug!(redis = %redis.address(), "subscribe where commands go");
+                        debug!(redis = %redis.address(), "resubscribing because the command connection changed");
                         continue;
                     }
                 }
                 if began.elapsed() >= GOOD_AFTER {
                     pause = first_pause;
                 }
-                "the connection has gone".to_owned()
+                "the connection was lost".to_owned()
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "nothing is subscribed in time".to_owned(),
+            Err(_) => "subscribing timed out".to_owned(),
         };
         if let Some(times) = log.met(&ended) {
-            warn!(redis = %redis.address(), why = ended, times, "other nodes are not heard through Redis");
+            warn!(redis = %redis.address(), why = ended, times, "cannot receive other nodes' messages through Redis");
         }
         sleep(jittered(pause)).await;
         pause = (pause * 2).min(PAUSE_MAX);
     }
 }
 
-/// At the first server that answers: in a Redis Cluster all of them tell everything.
+/// Subscribes on the first server that responds. In a Redis Cluster, every server delivers all messages.
 async fn subscribe(redis: &Redis, wanted: &Wanted) -> RedisResult<PubSub> {
     let mut last = None;
     for server in sentinel::servers(redis.address(), redis.0.timeout).await? {
@@ -86,10 +85,10 @@ async fn subscribe(redis: &Redis, wanted: &Wanted) -> RedisResult<PubSub> {
             Err(_) => {}
         }
     }
-    Err(last.unwrap_or_else(|| (redis::ErrorKind::Io, "no server has answered").into()))
+    Err(last.unwrap_or_else(|| (redis::ErrorKind::Io, "no server responded").into()))
 }
 
-/// Until the connection has gone.
+/// Receives messages until the connection is lost.
 async fn follow(
     subscription: PubSub,
     patience: Duration,

@@ -1,7 +1,7 @@
-//! Reports among the replicated records.
+//! Reports stored in the replicated records.
 //!
-//! This node's replica answers at once. What it doesn't know of may have come about through another
-//! node a moment ago: nobody is told that it does not exist before the leader was asked.
+//! Reads are served from this node's replica. A report that is missing there may have just been created through another
+//! node, so it is reported as missing only after a linearizable read.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use super::rendering::{self, ReportBody};
 use super::{FoundPlayer, LocalNames, Metadata, Page, PlayerReport, Report, Reports, rules_failed};
 use crate::records::{Answer, RecordsError};
 
-/// See the module's text.
+/// The [`Reports`] backend that reads from the replicated records.
 pub(super) struct EmbeddedReports {
     pub(super) cluster: Cluster,
-    /// Players by their names.
+    /// Index for searching players by name.
     pub(super) names: Arc<LocalNames>,
 }
 
@@ -55,7 +55,7 @@ impl EmbeddedReports {
         let packed = self.cluster.read(|_, records| ReportsView::of(records).messages(id)).value?;
         let body = rendering::unpack(&packed);
         if body.is_none() {
-            seldom!(error, id; report.id = %id, "a stored report can't be read");
+            seldom!(error, id; report.id = %id, "cannot decode a stored report");
         }
         body
     }
@@ -142,7 +142,7 @@ impl Reports for EmbeddedReports {
     fn search<'a>(&'a self, term: &'a str, limit: usize) -> Answer<'a, Vec<FoundPlayer>> {
         Box::pin(async move {
             let found = self.names.search(term, limit).await;
-            // The names are being read: the same request will do in a moment.
+            // The name index is being built, so a retry will soon succeed.
             let found = found.map_err(|_| RecordsError::NoCluster)?;
             let players = self.cluster.read(|_, records| {
                 let view = ReportsView::of(records);

@@ -1,7 +1,7 @@
-//! Keeps the reports small: the leader deletes old ones and closes those that were left open.
+//! Report retention: the leader deletes old reports and closes those that were left open.
 //!
-//! The existing server does this daily and hourly (contract 6.3); here both happen at most an hour after
-//! they are due, in small commands with pauses between them.
+//! The Node server does this daily and hourly (contract 6.3). Here both happen at most an hour after they are due, in
+//! small commands with pauses between them.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,32 +17,32 @@ use crate::config::Retention;
 use crate::records::RecordsError;
 use crate::system::random;
 
-/// How often the leader looks whether it is time.
+/// Interval between the leader's checks for whether a sweep is due.
 const PERIOD: Duration = Duration::from_secs(1);
-/// Longest pause between two sweeps.
+/// Maximum interval between sweeps.
 const SWEEP_PERIOD_MAX: Duration = Duration::from_secs(3_600);
-/// Pause between two commands of one sweep.
+/// Delay between the commands of one sweep.
 pub(crate) const SWEEP_PACE: Duration = Duration::from_millis(50);
 
-/// Pause between two sweeps.
+/// Returns the interval between sweeps.
 fn sweep_period(retention: Retention) -> Duration {
     let shorter = retention.reports_ms.min(retention.open_ms);
     Duration::from_millis(shorter / 24).clamp(PERIOD, SWEEP_PERIOD_MAX)
 }
 
-/// Says in the log whether battles get reports, if it doesn't know yet. Before a new cluster's first
-/// battle: each is to have one.
+/// Records in the Raft log whether reports are enabled, if that has changed. Must run before a new cluster's first
+/// battle, so that every battle gets a report.
 pub(crate) async fn tell_whether_wanted(cluster: &Cluster, enabled: bool) {
     if cluster.read(|machine, _| machine.reports_enabled()).value == enabled {
         return;
     }
-    info!(enabled, "battle reports are switched");
+    info!(enabled, "changing whether battle reports are enabled");
     if let Err(error) = cluster.propose(SetReports { enabled }, None).await {
-        seldom!(warn, error; %error, enabled, "battle reports could not be switched yet");
+        seldom!(warn, error; %error, enabled, "failed to change whether battle reports are enabled; will retry");
     }
 }
 
-/// Runs until the node stops. Does something on the leader only.
+/// Runs until the node stops. Only the leader sweeps.
 pub(crate) async fn keep(
     cluster: Cluster,
     database: Option<Arc<PostgresReports>>,
@@ -63,7 +63,7 @@ pub(crate) async fn keep(
             Ok(()) => {}
             Err(ProposeError::Stopped) => return,
             Err(error) => {
-                debug!(%error, "reports could not be swept yet");
+                debug!(%error, "failed to sweep reports; will retry");
                 continue;
             }
         }
@@ -71,10 +71,10 @@ pub(crate) async fn keep(
             match database.sweep(retention).await {
                 Ok(Some((closed, deleted))) => tell(closed, deleted),
                 Ok(None) => continue,
-                // Why is in the log already.
+                // The cause has already been logged.
                 Err(RecordsError::Failed) => {}
                 Err(error) => {
-                    debug!(%error, "the database could not be swept yet");
+                    debug!(%error, "failed to sweep reports in the database; will retry");
                     continue;
                 }
             }
@@ -85,7 +85,7 @@ pub(crate) async fn keep(
 
 async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeError> {
     let (mut closed, mut deleted) = (0_u64, 0_u64);
-    // Nothing is proposed where there is nothing to do.
+    // Avoid proposals if there is nothing to do.
     let looked = cluster.read(|_, records| {
         let view = ReportsView::of(records);
         (view.open_count(1) > 0, view.oldest().is_some())
@@ -114,9 +114,9 @@ async fn sweep(cluster: &Cluster, retention: Retention) -> Result<(), ProposeErr
 
 fn tell(closed: u64, deleted: u64) {
     if closed > 0 {
-        warn!(reports = closed, "open reports without a battle were closed as abandoned");
+        warn!(reports = closed, "closed open reports without a battle as abandoned");
     }
     if deleted > 0 {
-        info!(reports = deleted, "old battle reports were deleted");
+        info!(reports = deleted, "deleted old battle reports");
     }
 }

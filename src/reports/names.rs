@@ -1,12 +1,11 @@
-//! Finds players by any part of their names, without case (contract 1.9, `/players?search=`).
+//! Case-insensitive substring search over player names (contract 1.9, `/players?search=`).
 //!
-//! No order of keys helps to find a part from the middle of a name, so names stand together in memory:
-//! one text, searched as fast as memory can be read. It is read from the records at the first search,
-//! in parts, and follows the log from then on; who never searches pays nothing. A player costs his
-//! name and 30 bytes; there are at most [`serverv2_machine::limits::PLAYERS_MAX`].
+//! No key order supports substring search, so all names are concatenated in memory and scanned. The index is loaded
+//! from the records in chunks at the first search and then follows the Raft log, so it costs nothing if search is never
+//! used. Each player takes 30 bytes plus their name, and there are at most [`serverv2_machine::limits::PLAYERS_MAX`].
 //!
-//! Names that were added or changed stand beside it until there are many of them. How many battles a
-//! player won is kept along, since the winners come first.
+//! New and changed names are kept in an overlay until there are enough to rebuild the index. Win counts are stored too,
+//! because results are sorted by them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,52 +23,52 @@ mod index;
 
 use index::{Index, Rank};
 
-/// Accounts that are read at a time: entries are not applied meanwhile.
+/// Number of accounts read at a time. Applying entries is blocked during a read.
 const PART: usize = 1_000;
-/// How long the log may be behind.
+/// Timeout for the index to catch up with the applied log.
 const PATIENCE: Duration = Duration::from_secs(2);
-/// Changes that stand beside the index before a search makes it anew.
+/// Overlay size above which a search rebuilds the index.
 const RECENT_MAX: usize = 20_000;
-/// Changes without any search after which all is forgotten until the next one.
+/// Overlay size, reached only without searches, above which the index is dropped until the next search.
 const UNUSED_MAX: usize = 200_000;
 
-/// Why nobody can be searched for now.
+/// Error returned while the name index is not ready.
 #[derive(Debug, thiserror::Error)]
-#[error("the names are being read")]
+#[error("the name index is being built")]
 pub(crate) struct SearchError;
 
-/// See the module's text.
+/// This node's search index of player names.
 pub(crate) struct LocalNames {
     cluster: Cluster,
-    /// Whether anything is kept; without it the log is not followed.
+    /// Whether the index is in use. Otherwise log entries are ignored.
     follows: AtomicBool,
     kept: Mutex<Kept>,
-    /// One reads the names, the others wait.
+    /// Held by the task that builds the index, while others wait.
     reading: AsyncMutex<()>,
-    /// Up to which entry the log was followed.
+    /// Index of the last log entry processed.
     seen: watch::Sender<u64>,
 }
 
 #[derive(Default)]
 struct Kept {
-    /// Changes with every loss of what was kept.
+    /// Incremented whenever the index is dropped.
     life: u64,
-    /// `None`: not read yet.
+    /// `None` until the index has been built.
     index: Option<Arc<Index>>,
     recent: Changes,
-    /// How many changes there were.
+    /// Number of changes so far.
     changes: u64,
 }
 
-/// Readers share them; they are copied when one changes while a search goes on.
+/// The overlay of changes. Searches share it, and it is copied on write.
 pub(super) type Changes = Arc<BTreeMap<PlayerId, Recent>>;
 
-/// What is newer than the index; a part that is `None` has not changed.
+/// A player's changes since the index was built. `None` means unchanged.
 #[derive(Clone, Default)]
 pub(super) struct Recent {
     name: Option<Arc<str>>,
     rank: Option<Rank>,
-    /// The how manieth change was the last one.
+    /// Sequence number of the last change.
     at: u64,
 }
 
@@ -88,7 +87,7 @@ impl LocalNames {
         Self { cluster, follows, kept, reading, seen }
     }
 
-    /// An entry was applied; told in log order.
+    /// Handles an applied entry. Called in log order.
     pub(super) fn applied(&self, entry: &AppliedEntry) {
         self.follow(entry);
         self.seen.send_replace(entry.index);
@@ -111,14 +110,14 @@ impl LocalNames {
         }
     }
 
-    /// A player was erased: no term finds him any more.
+    /// Removes an erased player from search results.
     pub(super) fn erased(&self, player: PlayerId) {
         if self.follows.load(Ordering::Acquire) {
             self.kept.lock().change(player, |recent| recent.name = Some("".into()));
         }
     }
 
-    /// A battle was counted; told in log order.
+    /// Updates the players' ranks after a battle was counted. Called in log order.
     pub(super) fn counted(&self, room: RoomId) {
         if !self.follows.load(Ordering::Acquire) {
             return;
@@ -135,13 +134,13 @@ impl LocalNames {
         }
     }
 
-    /// Entries up to this one were skipped.
+    /// Handles entries up to `index` having been skipped.
     pub(super) fn skipped(&self, index: u64) {
         self.forget();
         self.seen.send_replace(index);
     }
 
-    /// What is kept is not true any more, or not wanted.
+    /// Drops the index because it is stale or unused.
     fn forget(&self) {
         let mut kept = self.kept.lock();
         self.follows.store(false, Ordering::Release);
@@ -151,35 +150,35 @@ impl LocalNames {
         drop(before);
     }
 
-    /// Those whose names contain this, at most so many: who won most first, then by name.
+    /// Returns up to `limit` players whose name contains `term`, ordered by most wins and then by name.
     pub(crate) async fn search(
         &self,
         term: &str,
         limit: usize,
     ) -> Result<Vec<PlayerId>, SearchError> {
-        // Whoever was answered is found.
+        // Wait for the index to catch up, so that every acknowledged player is found.
         let index = self.cluster.read(|_, _| ()).index;
         let mut seen = self.seen.subscribe();
         let followed = seen.wait_for(|seen| *seen >= index);
         tokio::time::timeout(PATIENCE, followed).await.map_err(|_| SearchError)?.ok();
         let (index, recent) = match self.current().await {
             Ok(current) => current,
-            // What was being read was outdated meanwhile.
+            // The index was invalidated while it was being built.
             Err(SearchError) => self.current().await?,
         };
         let term = lower(term);
-        // Some milliseconds of work for a million names: not on a thread that serves sockets.
+        // A million names take a few milliseconds, too long for a thread that serves sockets.
         let searching = tokio::task::spawn_blocking(move || index.search(&recent, &term, limit));
         searching.await.map_err(|_| SearchError)
     }
 
-    /// What is known now, read or made anew before if need be.
+    /// Returns the index and the overlay, building or rebuilding the index if needed.
     async fn current(&self) -> Result<(Arc<Index>, Changes), SearchError> {
         let _only_one = self.reading.lock().await;
         let (life, stamp, index, recent) = {
             let kept = self.kept.lock();
             if kept.index.is_none() {
-                // What changes from here on stands beside what is read: it is the newer of both.
+                // From here on, changes go into the overlay, which takes precedence over the names being read.
                 self.follows.store(true, Ordering::Release);
             }
             (kept.life, kept.changes, kept.index.clone(), kept.recent.clone())
@@ -205,7 +204,7 @@ fn lower(name: &str) -> Arc<str> {
     name.to_lowercase().into()
 }
 
-/// All names, part by part.
+/// Builds the index from the records, in chunks.
 fn read(cluster: &Cluster) -> Index {
     let mut index = Index::default();
     let mut after = None;

@@ -1,6 +1,7 @@
-//! Makes a report's row in the database as soon as its battle has begun (contract 6.1).
+//! Inserts a report's row into the database as soon as its battle starts (contract 6.1).
 //!
-//! One at a time, and tried once: a battle waits for nothing, and its end makes a row that is missing.
+//! Rows are inserted one at a time, without retries. The battle does not wait, and a missing row is inserted when it
+//! ends.
 
 use std::sync::Arc;
 
@@ -11,10 +12,10 @@ use tracing::debug;
 
 use super::postgres::PostgresReports;
 
-/// Rows that may wait to be made; for one more there will be none before its battle's end.
+/// Maximum number of queued rows. Further rows are inserted only when their battle ends.
 const OPENINGS_MAX: usize = 1_024;
 
-/// Starts it; it ends when nobody can tell it of a battle any more.
+/// Starts the task, which exits when all senders have been dropped.
 pub(super) fn start(cluster: &Cluster, database: Arc<PostgresReports>) -> Sender<RoomId> {
     let cluster = cluster.clone();
     let (opened, mut rooms) = channel(OPENINGS_MAX);
@@ -23,7 +24,7 @@ pub(super) fn start(cluster: &Cluster, database: Arc<PostgresReports>) -> Sender
             let row = cluster.read(|_, records| ReportsView::of(records).find(ReportId::of(room)));
             let Some(row) = row.value else { continue };
             if let Err(error) = database.open(&row).await {
-                debug!(room.id = %room, %error, "a report's row is left to the battle's end");
+                debug!(room.id = %room, %error, "failed to insert a report's row; it will be inserted when the battle ends");
             }
         }
     });

@@ -1,17 +1,18 @@
-//! Battle reports and statistics as rows of `battle_records` and `player_stats` (contract 6), and ratings
+//! Battle reports and statistics, stored in `battle_records` and `player_stats` (contract 6), and ratings
 //! (`postgres/ratings.rs`).
 //!
-//! The log decides that a battle has a report, and keeps it until it is written here (`raft/machine`,
-//! `reports.rs`). Any node may write it, and more than one may try:
+//! The state machine decides that a battle has a report and keeps it until it has been written here (`raft/machine`,
+//! `reports.rs`). Any node may write it, and several may try:
 //!
-//! * Its row is made when the room is ([`PostgresReports::open`]): at most once, and nothing waits for it.
-//! * Its end is one transaction ([`PostgresReports::close`]): the row, made if it isn't there, is changed
-//!   only while it has no end, and only whoever changed it counts the battle in `player_stats`.
-//! * Only after that the log forgets it. A report that the log still knows is neither deleted nor closed by
-//!   a sweep: so nobody can find its row gone, and count its battle again.
+//! * The row is inserted when the room is created ([`PostgresReports::open`]). This happens at most once, and nothing
+//!   waits for it.
+//! * The outcome is written in one transaction ([`PostgresReports::close`]). The row is inserted if it is missing and
+//!   updated only if it has not ended. Only the writer that updates it counts the battle in `player_stats`.
+//! * The state machine drops the report only after that. A sweep neither deletes nor closes a report that the state
+//!   machine still holds, so a writer cannot find the row missing and count the battle twice.
 //!
-//! The functions of contract 6.3 are for other programs. An adopted database has its own ones, with results
-//! of their own: what is needed here is asked of the tables.
+//! The SQL functions of contract 6.3 are for other programs. An adopted database has its own versions with different
+//! results, so this module queries the tables directly.
 
 use std::sync::Arc;
 
@@ -37,10 +38,10 @@ mod write;
 pub(crate) use ratings::Newer;
 pub(crate) use write::{CLOSE_PATIENCE, Written};
 
-/// While more reports than these wait to be written, nothing is swept.
+/// Sweeping is skipped while more than this many reports are waiting to be written.
 const SWEEP_WAITING_MAX: u64 = 10_000;
 
-/// See the module's text.
+/// The [`Reports`] backend that uses PostgreSQL.
 pub(crate) struct PostgresReports {
     cluster: Cluster,
     database: Arc<Database>,
@@ -51,36 +52,36 @@ impl PostgresReports {
         Self { cluster, database }
     }
 
-    /// Whether the database has not answered the last question.
+    /// Returns whether the last query got no response.
     pub(crate) fn is_away(&self) -> bool {
         self.database.is_away()
     }
 
-    /// Asks it whether it is there.
+    /// Checks that the database is reachable.
     pub(crate) async fn ping(&self) -> Result<(), RecordsError> {
         self.database.ask(|_| read::nothing(&self.database.pool)).await
     }
 
-    /// Makes the row of a battle that has begun, if there is none.
+    /// Inserts the row for a battle that has started, unless it exists.
     pub(crate) async fn open(&self, row: &ReportRow) -> Result<(), RecordsError> {
         self.database.ask(|_| write::open(&self.database.pool, row)).await
     }
 
-    /// Writes a battle's end, with all that an observer saw, or why there is nothing of it. Somebody else
-    /// may have done so.
+    /// Writes a battle's outcome with the observer's messages, or the reason why they are missing. Another node may
+    /// have written it already.
     pub(crate) async fn close(
         &self,
         row: (&ReportRow, &ReportDetails),
         body: Result<Option<&ReportBody>, WhyMissing>,
         fault: Option<&str>,
     ) -> Result<Written, RecordsError> {
-        // Longer than somebody waits for an answer: nobody does.
+        // This timeout is longer than a request's, because no client is waiting.
         let close = |_| Box::pin(write::close(&self.database.pool, row, body, fault));
         self.database.ask_for(CLOSE_PATIENCE, close).await
     }
 
-    /// Closes rows whose battles have not ended for too long, and deletes old ones; gives how many of each.
-    /// What the cluster has yet to write is let be; `None`: that is too much, nothing was swept.
+    /// Closes rows that have been open for too long and deletes old ones, and returns both counts. Skips reports that
+    /// the cluster has yet to write, and returns `None` without sweeping if there are too many of those.
     pub(crate) async fn sweep(
         &self,
         retention: Retention,
@@ -96,7 +97,8 @@ impl PostgresReports {
         Ok(Some((closed, deleted)))
     }
 
-    /// Asks for a reader of `/api/v1`. There may be many, without a token: they leave connections to others.
+    /// Runs a query for `/api/v1`. These requests need no token and may be numerous, so they may use only part of the
+    /// pool.
     async fn read<T, F>(&self, work: impl Fn(bool) -> F) -> Result<T, RecordsError>
     where
         F: Future<Output = Result<T, Trouble>>,
@@ -106,7 +108,7 @@ impl PostgresReports {
         self.database.ask(work).await
     }
 
-    /// The battle has ended, but its end is not written yet.
+    /// Returns whether the battle has ended but its outcome has not been written yet.
     fn is_waiting(&self, id: ReportId) -> bool {
         let row = self.cluster.read(|_, records| ReportsView::of(records).find(id)).value;
         row.is_some_and(|row| row.end.is_some())
@@ -136,7 +138,7 @@ impl Reports for PostgresReports {
             let whole = self.read(|_| read::whole(&self.database.pool, &report.id)).await?;
             Ok(match whole {
                 Some((report, body)) => (report, Some(body)),
-                // It was deleted meanwhile.
+                // The report was deleted in the meantime.
                 None => (report, None),
             })
         })

@@ -1,19 +1,18 @@
-//! The scripts that write the mirror. Each looks at the fence before it writes: the cluster and the index of the
-//! state that is written. Whoever writes an older state writes nothing, and a key that was removed stays behind
-//! as a fence for an hour, so that it can't come back.
+//! Lua scripts that write the mirror. Each checks the key's fence first, which holds the cluster ID and the log index
+//! of the last write. A write of an older state is ignored. A removed key keeps its fence for an hour as a tombstone,
+//! so that a late write cannot recreate it.
 //!
-//! All keys of a script lie in one slot of a Redis Cluster. Where there is one server only, scripts also look at
-//! `mirror:applied`: once another node leads, a former leader writes nothing at all, also where there is no
-//! fence yet.
+//! All keys of a script are in one Redis Cluster slot. On a standalone server the scripts also check `mirror:applied`,
+//! so that a deposed leader cannot write at all, even to keys that have no fence yet.
 
 use std::sync::LazyLock;
 
 use redis::Script;
 
-/// How long the fence of a removed key stays, milliseconds.
+/// Time to live of a removed key's fence, in milliseconds.
 pub(super) const FENCE_MS: u64 = 3_600_000;
 
-/// A script and its text.
+/// A Lua script and its source.
 pub(super) struct Lua {
     pub(super) text: String,
     pub(super) script: Script,
@@ -25,25 +24,25 @@ impl Lua {
     }
 }
 
-/// What a script says of a write.
+/// Result of a write script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// It is written.
+    /// The key was written.
     Written,
-    /// It is removed.
+    /// The key was removed.
     Removed,
-    /// A newer state is there.
+    /// Redis holds a newer state.
     Older,
-    /// `mirror:applied` is gone or somebody else's: what was written before may be gone, too.
+    /// `mirror:applied` is missing or belongs to another writer, so earlier writes may have been lost.
     Lost,
-    /// Another node leads.
+    /// Another node is the leader.
     Deposed,
-    /// The key is another cluster's.
+    /// The key belongs to another cluster.
     Foreign,
 }
 
 impl Verdict {
-    /// As scripts say it.
+    /// Converts a script's return code.
     pub(super) fn read(code: i64) -> Self {
         match code {
             1 => Self::Written,
@@ -56,8 +55,8 @@ impl Verdict {
     }
 }
 
-/// Arguments of all: cluster, term, index, 1 if other clusters' keys are taken over. `leads` looks at
-/// `mirror:applied`, `passes` at a key's fence.
+/// Prelude of the fenced scripts. Their first arguments are the cluster ID, the term, the index, and 1 to take over
+/// other clusters' keys. The Lua function `leads` checks `mirror:applied`, and `passes` checks a key's fence.
 const FENCED: &str = r"
 local function leads(key)
   if not key then return 1 end
@@ -80,8 +79,8 @@ end
 local fence = ARGV[1] .. ':' .. ARGV[3]
 ";
 
-/// Keys: the hash, and `mirror:applied` if there is one server only. Further arguments: life in milliseconds, 0 for
-/// ever; fields and values.
+/// Writes a hash. Keys: the hash and, on a standalone server, `mirror:applied`. Further arguments: the time to live in
+/// milliseconds (0 for none), then fields and values.
 pub(super) static PUT: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(format!(
         "{FENCED}{}",
@@ -96,8 +95,9 @@ return 1
     ))
 });
 
-/// The same keys. Further arguments: life in milliseconds; the login's name; when it began, if it was not told of
-/// before; fields and values. What was there of its tokens is gone, unless it is among these.
+/// Writes a login. Keys: as for [`PUT`]. Further arguments: the time to live in milliseconds, the login's ID, its
+/// creation time (used only if the login is new), then fields and values. Previously stored tokens are deleted unless
+/// the fields include them.
 pub(super) static PUT_LOGIN: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(format!(
         "{FENCED}{}",
@@ -115,7 +115,7 @@ return 1
     ))
 });
 
-/// The keys of the first. Further argument: life of what stays, milliseconds.
+/// Removes a key, leaving its fence. Keys: as for [`PUT`]. Further argument: the fence's time to live in milliseconds.
 pub(super) static REMOVE: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(format!(
         "{FENCED}{}",
@@ -135,8 +135,8 @@ return there == 1 and 5 or 1
     ))
 });
 
-/// Keys: the set, its fence, and `mirror:applied` if there is one server only. Further arguments: how many members are
-/// added; those, and those that are removed.
+/// Updates a set. Keys: the set, its fence and, on a standalone server, `mirror:applied`. Further arguments: the number
+/// of members to add, those members, then the members to remove.
 pub(super) static MEMBERS: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(format!(
         "{FENCED}{}",
@@ -155,8 +155,8 @@ return 1
     ))
 });
 
-/// Key: `mirror:applied`. Arguments: cluster, term, 1 for a takeover, the projection's own name, wall time. From now
-/// on this leader writes. Nothing is said of an index before all is there.
+/// Makes this leader the writer. Key: `mirror:applied`. Arguments: the cluster ID, the term, 1 for a takeover, the
+/// projection ID, the wall-clock time. No index is written until the projection is complete.
 pub(super) static CLAIM: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(r"
 local told = redis.call('HMGET', KEYS[1], 'cluster', 'term')
@@ -169,8 +169,8 @@ return 1
 ".to_owned())
 });
 
-/// Key: `mirror:applied`. Arguments: cluster, term, index, the projection's own name, wall time. The mirror is that
-/// of this index or a later one. An index that is there never falls.
+/// Records that the mirror reflects at least this index. The stored index never decreases. Key: `mirror:applied`.
+/// Arguments: the cluster ID, the term, the index, the projection ID, the wall-clock time.
 pub(super) static ADVANCE: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(
         r"
@@ -186,8 +186,8 @@ return 1
     )
 });
 
-/// Key: a room. Arguments: cluster, number of the battle's last input, the state. Only where the room is there; its
-/// other fields have another fence.
+/// Writes a battle's state if its room exists. Key: the room. Arguments: the cluster ID, the number of the battle's
+/// last input, the state. The input number is the fence; the room's other fields have their own.
 pub(super) static BATTLE: LazyLock<Lua> = LazyLock::new(|| {
     Lua::new(
         r"

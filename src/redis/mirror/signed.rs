@@ -1,9 +1,9 @@
-//! The tokens themselves in `session:*`, where the operator wants them there (`REDIS_SESSION_TOKENS`): whoever can read
-//! that Redis can then act as any player who is logged in.
+//! Adds the tokens themselves to `session:*` if the operator enables `REDIS_SESSION_TOKENS`. Anyone who can read that
+//! Redis can then act as any logged-in player.
 //!
-//! No token is kept anywhere in the cluster. They are signed again from what the log has given, which gives the same
-//! text for as long as what is known of the player is the same. Where the player can't be looked up now, the login
-//! is told without its tokens until it is written the next time.
+//! The cluster stores no tokens. They are signed again from the data in the Raft log, which gives identical tokens as
+//! long as the player's account is unchanged. If the player cannot be looked up, the login is mirrored without tokens
+//! until its next write.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,19 +16,19 @@ use super::project::Wanted;
 use crate::auth::{SignedPair, TokenKeys};
 use crate::records::Records;
 
-/// Players who are looked up at once.
+/// Number of players looked up concurrently.
 const AT_ONCE: usize = 32;
 
-/// Signs what is to be written.
+/// Signs the tokens of mirrored logins.
 pub struct Signer {
-    /// With what.
+    /// The signing keys.
     pub keys: Arc<TokenKeys>,
-    /// For whom.
+    /// Account storage, for looking up the players.
     pub records: Arc<dyn Records>,
 }
 
 impl Signer {
-    /// Puts their tokens into these logins.
+    /// Adds the signed tokens to the logins among these writes.
     pub(super) async fn sign(&self, wanted: &mut [Wanted]) {
         let whose = wanted.iter().filter_map(|wanted| match wanted {
             Wanted::Login(login) => Some((login.player, None)),
@@ -53,6 +53,6 @@ impl Signer {
 
     async fn player(&self, id: PlayerId) -> Option<Player> {
         let found = self.records.player(id).await;
-        found.inspect_err(|error| debug!(%error, "a login is told without its tokens")).ok()?
+        found.inspect_err(|error| debug!(%error, "mirroring a login without its tokens")).ok()?
     }
 }

@@ -1,4 +1,4 @@
-//! Everything anew, in pieces: all that is, then what is there and should not be.
+//! Full projection of the state, in chunks: writes every entity, then removes orphaned keys.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -15,7 +15,7 @@ use crate::redis::Operation;
 use crate::redis::keys::{self, Mirrored};
 
 impl Mirror {
-    /// Writes all that is and removes all that is not. What changes meanwhile is written between the pieces.
+    /// Writes every entity and removes orphaned keys. Concurrent changes are written between chunks.
     pub(super) async fn project_all(
         &self,
         writer: &Writer<'_>,
@@ -59,7 +59,7 @@ impl Mirror {
         writer.advance(index).await
     }
 
-    /// Writes the things of one piece of the state after the other, until there is an empty one.
+    /// Writes the entities of successive chunks of the state, until a chunk is empty.
     async fn walk(
         &self,
         writer: &Writer<'_>,
@@ -80,7 +80,7 @@ impl Mirror {
         }
     }
 
-    /// A pause of the process may have come in between.
+    /// Checks that this node is still the leader in the writer's term. The process may have been paused.
     fn still_leads(&self, writer: &Writer<'_>) -> Result<(), Stop> {
         let status = self.cluster.status();
         if status.is_leader && status.term == writer.term { Ok(()) } else { Err(Stop::Deposed) }
@@ -101,7 +101,7 @@ impl Mirror {
                 });
                 let removed = writer.remove(orphans.index, orphans.value).await?;
                 if removed > 0 {
-                    info!(keys = removed, "the mirror had keys of nothing");
+                    info!(keys = removed, "removed orphaned Redis keys");
                     self.figures.orphans.fetch_add(removed, Ordering::Relaxed);
                 }
                 page = next;

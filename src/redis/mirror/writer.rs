@@ -1,4 +1,4 @@
-//! Writes what is wanted: many scripts in one round trip to a single server, or each to its own slot of a Redis
+//! Runs the mirror's write scripts: pipelined to a standalone server, or individually to their slots in a Redis
 //! Cluster.
 
 use std::sync::atomic::Ordering;
@@ -14,26 +14,26 @@ use super::project::Wanted;
 use super::scripts::{self, Lua, Verdict};
 use crate::redis::{Operation, Redis, RedisError, keys};
 
-/// Scripts in one round trip.
+/// Maximum number of scripts per pipeline.
 const BATCH: usize = 128;
-/// Bytes in one, unless a single script has more.
+/// Maximum size of a pipeline in bytes, unless a single script call exceeds it.
 const BATCH_BYTES: usize = 256 * 1024;
-/// Scripts on their way to a Redis Cluster at once.
+/// Number of concurrent script calls to a Redis Cluster.
 const AT_ONCE: usize = 32;
 
-/// Who writes.
+/// Writes the mirror on behalf of the leader of one term.
 pub(super) struct Writer<'a> {
     pub(super) redis: &'a Redis,
     pub(super) figures: &'a Figures,
-    /// The cluster's id in hexadecimal digits.
+    /// The cluster ID in hexadecimal.
     pub(super) cluster: &'a str,
     pub(super) term: u64,
     pub(super) takeover: bool,
-    /// The name of this projection: another one means that somebody else has written, or a flush.
+    /// ID of this projection. A different ID in Redis means that another writer took over or Redis was flushed.
     pub(super) projection: String,
 }
 
-/// One run of a script.
+/// One invocation of a script.
 struct Call {
     script: &'static Lua,
     keys: Vec<String>,
@@ -41,7 +41,7 @@ struct Call {
 }
 
 impl Writer<'_> {
-    /// Says that this leader writes from now on.
+    /// Records this leader as the mirror's writer.
     pub(super) async fn claim(&self) -> Result<(), Stop> {
         let arguments = vec![
             self.cluster.to_owned(),
@@ -54,7 +54,7 @@ impl Writer<'_> {
         self.all(vec![call]).await
     }
 
-    /// Says how far the mirror is.
+    /// Advances the mirror's applied index.
     pub(super) async fn advance(&self, index: u64) -> Result<(), Stop> {
         let arguments = vec![
             self.cluster.to_owned(),
@@ -69,7 +69,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Writes what the state of this index wants.
+    /// Applies writes that were projected from the state at this index.
     pub(super) async fn write(&self, index: u64, wanted: Vec<Wanted>) -> Result<(), Stop> {
         let (mut calls, mut come, mut gone) = (Vec::new(), Vec::new(), Vec::new());
         for wanted in wanted {
@@ -107,8 +107,7 @@ impl Writer<'_> {
         self.all(calls).await
     }
 
-    /// Removes these keys, which are of nothing in the state of this index. Gives how many of them were more than a
-    /// fence.
+    /// Removes keys that are orphaned at this index. Returns how many of them held more than a fence.
     pub(super) async fn remove(&self, index: u64, keys: Vec<String>) -> Result<u64, Stop> {
         let before = self.figures.removed.load(Ordering::Relaxed);
         let wanted = keys.into_iter().map(|key| Wanted::Nothing { key }).collect();
@@ -116,13 +115,13 @@ impl Writer<'_> {
         Ok(self.figures.removed.load(Ordering::Relaxed) - before)
     }
 
-    /// Removes from the queue's set whoever `stays` says is not in the queue; `index` is that of the state.
+    /// Removes the members of the queue set for which `stays` returns `false`. `index` returns the current log index.
     pub(super) async fn clean_queue(
         &self,
         index: impl Fn() -> u64,
         stays: impl Fn(PlayerId) -> bool,
     ) -> Result<(), Stop> {
-        // The fence first: from here on nobody else adds anything.
+        // Write the fence first, so that no earlier writer can add members from here on.
         self.all(vec![self.members(index(), &[], &[])]).await?;
         let set = keys::queue(self.redis.prefix());
         let mut cursor = 0;
@@ -193,7 +192,7 @@ impl Writer<'_> {
                     self.figures.written.fetch_add(1, Ordering::Relaxed);
                     continue;
                 }
-                // What is there is newer: nothing is missing.
+                // Redis holds a newer state, so nothing is missing.
                 Verdict::Older => {}
                 Verdict::Lost => stop = Err(Stop::Lost),
                 Verdict::Deposed => stop = Err(Stop::Deposed),
@@ -207,7 +206,7 @@ impl Writer<'_> {
     }
 }
 
-/// Writes states of battles (room, number of the last input, state) where the rooms are.
+/// Writes a battle's state to its room's hash, fenced by the number of its last input.
 pub(super) async fn write_battle(
     redis: &Redis,
     cluster: &str,
@@ -253,7 +252,7 @@ async fn run(redis: &Redis, call: &Call) -> Result<i64, RedisError> {
     redis.script(Operation::Mirror, script, text, arguments).await
 }
 
-/// Each script's text goes once with each pipeline, so that no server is asked whether it knows it.
+/// Builds a pipeline that loads each script once, which avoids checking whether the server has it cached.
 fn pipeline(calls: &[Call]) -> Pipeline {
     let mut pipeline = redis::pipe();
     let mut sent: Vec<&str> = Vec::new();

@@ -1,4 +1,4 @@
-//! All names as one text, in the order of their players' ids.
+//! All player names concatenated in one buffer, in player ID order.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
@@ -8,10 +8,10 @@ use serverv2_machine::{PlayerId, PlayerStats};
 
 use super::Recent;
 
-/// Stands behind each name; no text has it.
+/// Terminates each name. This byte never occurs in UTF-8.
 const SEPARATOR: u8 = 0xff;
 
-/// Who comes first: more battles won, then fewer; last, who fought none.
+/// Sort key for results: more wins rank higher, and players without battles rank lowest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in super::super) struct Rank(u32);
 
@@ -22,21 +22,21 @@ impl Rank {
     }
 }
 
-/// See the module's text.
+/// An index of player names for substring search.
 #[derive(Default)]
 pub(in super::super) struct Index {
     ids: Vec<PlayerId>,
     ranks: Vec<Rank>,
-    /// Where each one's name ends, its separator included.
+    /// End offset of each name, including its separator.
     ends: Vec<u32>,
     text: Vec<u8>,
 }
 
-/// The best comes first in this order.
+/// A search result. The best one sorts first.
 type Candidate<'a> = (Reverse<Rank>, &'a [u8], PlayerId);
 
 impl Index {
-    /// Adds a player, who comes after all others; another one is left out.
+    /// Appends a player. Ignored unless the ID is greater than all previous ones.
     pub(super) fn push(&mut self, player: PlayerId, name: &str) {
         let Ok(end) = u32::try_from(self.text.len() + name.len() + 1) else { return };
         if self.ids.last().is_some_and(|last| *last >= player) {
@@ -55,7 +55,7 @@ impl Index {
         }
     }
 
-    /// The same with these changes.
+    /// Returns a copy of the index with these changes merged in.
     pub(super) fn with(&self, recent: &BTreeMap<PlayerId, Recent>) -> Self {
         let mut made = Self::default();
         let mut changes = recent.iter().peekable();
@@ -84,7 +84,7 @@ impl Index {
         made
     }
 
-    /// Those whose names contain the term, the best first.
+    /// Returns the players whose name contains `term`, best first.
     pub(super) fn search(
         &self,
         recent: &BTreeMap<PlayerId, Recent>,
@@ -92,7 +92,7 @@ impl Index {
         limit: usize,
     ) -> Vec<PlayerId> {
         let finder = Finder::new(term.as_bytes());
-        // The worst of the best on top.
+        // A max-heap, so the worst of the retained results is on top.
         let mut best: BinaryHeap<Candidate<'_>> = BinaryHeap::with_capacity(limit + 1);
         let mut consider = |candidate| {
             best.push(candidate);
@@ -192,6 +192,6 @@ mod tests {
         let made = index.with(&recent);
         assert_eq!(made.search(&BTreeMap::new(), "fox", 9), found);
         assert_eq!(names(&made.search(&BTreeMap::new(), "dog", 9)), ["b"]);
-        assert_eq!(made.ranks[1], wins(3), "a new name keeps its battles");
+        assert_eq!(made.ranks[1], wins(3), "a renamed player keeps their rank");
     }
 }

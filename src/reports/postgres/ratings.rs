@@ -1,7 +1,8 @@
-//! Ratings as rows of `player_elo_ratings`: read for everybody, written for those who have played here.
+//! Ratings, stored in `player_elo_ratings`. They are read for all players, and written for those who have played on
+//! this cluster.
 //!
-//! The log tells the table of a battle a moment after it. So whoever asks brings what the table lacks
-//! ([`Newer`]), and each statement lays that over the rows that are there.
+//! The table is updated shortly after a battle ends. Callers therefore pass the ratings that it lacks ([`Newer`]), and
+//! each query overlays them on the stored rows.
 
 use std::sync::Arc;
 
@@ -16,10 +17,10 @@ use crate::records::postgres::value::Value;
 use crate::reports::Page;
 use crate::reports::ratings::{Placed, Rated, RatingStatistics};
 
-/// Places that can be skipped: more than there are players.
+/// Maximum leaderboard offset, which exceeds the number of players.
 const OFFSET_MAX: u64 = u32::MAX as u64;
 
-/// The columns that [`rating_of`] reads, times as milliseconds since 1970.
+/// The columns that [`rating_of`] reads. Times are in milliseconds since the Unix epoch.
 macro_rules! rating_columns {
     () => {
         "r.elo_rating::bigint, coalesce(r.highest_elo, r.elo_rating)::bigint, coalesce(r.wins, 0)::bigint, \
@@ -29,7 +30,7 @@ macro_rules! rating_columns {
     };
 }
 
-/// Ratings of one rule set that the table has not heard of yet.
+/// Ratings of one rule set that have not been written to the table yet.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Newer(Vec<(PlayerId, Rating)>);
 
@@ -44,7 +45,7 @@ impl Newer {
         self.0.iter().map(|(player, _)| player.to_string()).collect::<Vec<_>>().into()
     }
 
-    /// As many lists as [`LAID_OVER`] names behind the ids.
+    /// Returns the arrays that `laid_over!` expects after the IDs.
     fn numbers(&self) -> [Value<'static>; 7] {
         let of = |number: fn(&Rating) -> i64| {
             self.0.iter().map(|(_, rating)| number(rating)).collect::<Vec<_>>().into()
@@ -60,13 +61,13 @@ impl Newer {
         ]
     }
 
-    /// How many of them are higher than this.
+    /// Counts the ratings that are higher than `rating`.
     fn above(&self, rating: u32) -> u64 {
         self.0.iter().filter(|(_, other)| other.value > rating).count() as u64
     }
 }
 
-/// The lists of a [`Newer`] as rows of the table, from parameter 2 on; parameter 1 is the rule set.
+/// SQL that turns the arrays of a [`Newer`], from parameter 2 on, into table rows. Parameter 1 is the rule set.
 macro_rules! laid_over {
     () => {
         "select id as player_id, elo::integer as elo_rating, (wins + losses + draws)::integer as games_played, \
@@ -78,7 +79,7 @@ macro_rules! laid_over {
     };
 }
 
-/// The columns of the table that stand in [`laid_over`].
+/// The table columns that correspond to those of [`laid_over`].
 macro_rules! columns {
     () => {
         "player_id, elo_rating, games_played, highest_elo, wins, losses, draws, created_at, updated_at"
@@ -89,7 +90,7 @@ fn time(WallTime(ms): WallTime) -> i64 {
     i64::try_from(ms).unwrap_or(i64::MAX)
 }
 
-/// The rating in a row, from this column on.
+/// Reads a rating from a row, starting at column `first`.
 fn rating_of(row: &Row, first: usize) -> Result<Rating, Trouble> {
     let number = |column: usize| Ok::<i64, Trouble>(row.try_get(first + column)?);
     let small = |column| Ok::<_, Trouble>(u32::try_from(number(column)?).unwrap_or_default());
@@ -107,7 +108,7 @@ fn rating_of(row: &Row, first: usize) -> Result<Rating, Trouble> {
 }
 
 impl PostgresReports {
-    /// A player's ratings with their places. What the cluster knows of him, `ours`, counts before his rows.
+    /// Returns a player's ratings with their ranks. The cluster's values, `ours`, take precedence over the stored rows.
     pub(crate) async fn ratings_of(
         &self,
         player: PlayerId,
@@ -133,7 +134,7 @@ impl PostgresReports {
         .await
     }
 
-    /// Some places of a leaderboard.
+    /// Returns a page of a leaderboard.
     pub(crate) async fn rating_board(
         &self,
         rule_set: &RuleSetId,
@@ -144,7 +145,7 @@ impl PostgresReports {
         self.read(|_| board(&self.database.pool, rule_set, newer, offset, limit)).await
     }
 
-    /// Numbers of all ratings by a rule set.
+    /// Returns statistics over all ratings of a rule set.
     pub(crate) async fn rating_statistics(
         &self,
         rule_set: &RuleSetId,
@@ -153,7 +154,7 @@ impl PostgresReports {
         self.read(|_| statistics(&self.database.pool, rule_set, newer)).await
     }
 
-    /// The row of a player who is about to play by a rule set for the first time here.
+    /// Returns the stored rating of a player who is about to play a rule set on this cluster for the first time.
     pub(crate) async fn rating_of(
         &self,
         player: PlayerId,
@@ -169,8 +170,9 @@ impl PostgresReports {
         self.database.ask_for(patience, look).await
     }
 
-    /// Writes ratings as they are now. One that the table has from later on stays as it is there, and so does one that is
-    /// older than what is known here: those are given, for what was played here has to be laid upon them first.
+    /// Writes the current ratings. A row that was updated later is left unchanged. So is a row that was created before
+    /// the cluster's rating; those rows are returned, because the battles played here must first be applied on top of
+    /// them.
     pub(crate) async fn keep_ratings(
         &self,
         ratings: &[(PlayerId, RuleSetId, Rating)],
@@ -179,7 +181,7 @@ impl PostgresReports {
     }
 }
 
-/// A player's rows. Another program may have rule sets whose names can't be ones here.
+/// Returns a player's stored ratings. Skips other programs' rule sets whose names are not valid here.
 async fn rows_of(work: &mut Work, player: PlayerId) -> Result<Vec<(RuleSetId, Rating)>, Trouble> {
     let sql = concat!(
         "select r.rule_set_id, ",
@@ -194,14 +196,14 @@ async fn rows_of(work: &mut Work, player: PlayerId) -> Result<Vec<(RuleSetId, Ra
     rows.iter().filter_map(|row| read(row).transpose()).collect()
 }
 
-/// How many have a higher rating.
+/// Counts the players with a higher rating.
 async fn above(
     work: &mut Work,
     rule_set: &RuleSetId,
     rating: u32,
     newer: &Newer,
 ) -> Result<u64, Trouble> {
-    // Few rows are looked up once more, so that many need not be compared with them.
+    // Subtracting the few overlaid rows is cheaper than comparing every row with them.
     let sql = "select (select count(*) from player_elo_ratings where rule_set_id = $1 and elo_rating > $2) \
                - (select count(*) from player_elo_ratings \
                    where rule_set_id = $1 and elo_rating > $2 and player_id = any($3))";
@@ -224,7 +226,8 @@ async fn board(
                    (select from player_elo_ratings r where r.player_id = p.id and r.rule_set_id = $1))";
     let total = work.row(sql, &[rule_set.as_str().into(), newer.ids()]).await?;
     let total: i64 = total.map(|row| row.try_get(0)).transpose()?.unwrap_or_default();
-    // Each part has an order and an end of its own: then the first places are read from the index alone.
+    // The stored rows have their own `order by` and `limit`, so that the top of the leaderboard is read from the index
+    // alone.
     let sql = concat!(
         "select r.player_id, p.name, ",
         rating_columns!(),
@@ -285,7 +288,7 @@ async fn write(
     pool: &Arc<Pool>,
     ratings: &[(PlayerId, RuleSetId, Rating)],
 ) -> Result<Vec<(PlayerId, RuleSetId, Rating)>, Trouble> {
-    // In one order, so that two nodes don't wait for each other. A player whom somebody has deleted has no rating.
+    // Rows are written in a fixed order to avoid deadlocks between nodes. The join skips deleted players.
     let sql = "insert into player_elo_ratings as r (player_id, rule_set_id, elo_rating, highest_elo, games_played, \
                wins, losses, draws, created_at, updated_at) \
                select b.id, b.rule_set, b.elo, b.highest, b.wins + b.losses + b.draws, b.wins, b.losses, b.draws, \

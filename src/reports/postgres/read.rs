@@ -1,4 +1,4 @@
-//! Answers for the routes of contract 1.9. Rows that another program has written are shown as they are.
+//! Queries for the routes of contract 1.9. Rows written by other programs are returned as they are.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::records::postgres::trouble::Trouble;
 use crate::records::postgres::value::Value;
 use crate::reports::{End, FoundPlayer, Metadata, Page, PlayerReport, Report, ReportBody, Side};
 
-/// The columns that [`report_of`] reads, times as milliseconds since 1970.
+/// The columns that [`report_of`] reads. Times are in milliseconds since the Unix epoch.
 macro_rules! report_columns {
     () => {
         "id, player_a_id, player_a_name, player_b_id, player_b_name, \
@@ -23,7 +23,7 @@ macro_rules! report_columns {
     };
 }
 
-/// How many these are.
+/// Number of those columns.
 const COLUMNS: usize = 14;
 
 fn report_of(row: &Row) -> Result<Report, Trouble> {
@@ -56,14 +56,14 @@ fn count(number: i64) -> u64 {
     u64::try_from(number).unwrap_or_default()
 }
 
-/// What the database calls JSON is JSON; something of its form stands for what isn't.
+/// Wraps JSON text from the database. Falls back to `otherwise` if it does not parse.
 fn raw(text: String, otherwise: &str) -> Box<RawValue> {
     RawValue::from_string(text).unwrap_or_else(|_| {
-        RawValue::from_string(otherwise.to_owned()).expect("it is written as JSON")
+        RawValue::from_string(otherwise.to_owned()).expect("the fallback is valid JSON")
     })
 }
 
-/// A text that no row can have: the database takes it in no question.
+/// Returns whether the text contains NUL, which no row can contain and the database rejects as a parameter.
 fn is_no_text(text: &str) -> bool {
     text.contains('\0')
 }
@@ -72,7 +72,7 @@ fn place(offset: u64, limit: usize) -> (i64, i64) {
     (i64::try_from(offset).unwrap_or(i64::MAX), i64::try_from(limit).unwrap_or(i64::MAX))
 }
 
-/// The rows that one statement gives.
+/// Runs one query in its own transaction and returns its rows.
 async fn rows(pool: &Arc<Pool>, sql: &str, values: &[Value<'_>]) -> Result<Vec<Row>, Trouble> {
     let mut work = pool.begin().await?;
     let rows = work.rows(sql, values).await?;
@@ -85,7 +85,7 @@ pub(super) async fn nothing(pool: &Arc<Pool>) -> Result<(), Trouble> {
     Ok(())
 }
 
-/// Some of the reports, and how many there are in all.
+/// Returns a page of report rows and the total count.
 async fn counted(
     pool: &Arc<Pool>,
     of: &'static str,
@@ -127,7 +127,7 @@ pub(super) async fn find(pool: &Arc<Pool>, id: &str) -> Result<Option<Report>, T
     rows(pool, sql, &[id.into()]).await?.first().map(report_of).transpose()
 }
 
-/// A report and its battle, of one moment.
+/// Returns a report and its messages from a single query, so that they are consistent.
 pub(super) async fn whole(
     pool: &Arc<Pool>,
     id: &str,
@@ -163,7 +163,7 @@ pub(super) async fn page_of(
     Ok(Page { rows: rows.iter().map(seen).collect::<Result<_, Trouble>>()?, total })
 }
 
-/// Wins, losses, draws, and when they were written last, from this column on.
+/// Reads wins, losses, draws and the update time from a row, starting at column `first`.
 fn stats_of(row: &Row, first: usize) -> Result<PlayerStats, Trouble> {
     let number = |column: usize| Ok::<_, Trouble>(count(row.try_get(first + column)?));
     Ok(PlayerStats {
@@ -184,7 +184,7 @@ pub(super) async fn stats(pool: &Arc<Pool>, player: &str) -> Result<Option<Playe
     rows(pool, sql, &[player.into()]).await?.first().map(|row| stats_of(row, 0)).transpose()
 }
 
-/// "Today" and "this week" by the database's date, as `get_battle_statistics` has it.
+/// "Today" and "this week" use the database's date, as in `get_battle_statistics`.
 pub(super) async fn statistics(pool: &Arc<Pool>) -> Result<ReportStatistics, Trouble> {
     let sql = "select count(*), count(distinct player_a_id) + count(distinct player_b_id), \
                count(*) filter (where started_at >= current_date), \

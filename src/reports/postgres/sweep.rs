@@ -1,13 +1,12 @@
-//! What the existing server does daily and hourly (contract 6.3), in small statements: nobody waits long
-//! for a row. Two nodes that sweep at once do no harm, and rows that somebody is busy with are left to the
-//! next time.
+//! The cleanup that the Node server does daily and hourly (contract 6.3), in small statements so that no row stays
+//! locked for long. Concurrent sweeps by two nodes are harmless, and locked rows are left for the next sweep.
 
 use crate::records::{Database, RecordsError};
 
-/// Rows that one statement changes or deletes.
+/// Maximum number of rows that one statement updates or deletes.
 const ROWS: i64 = 500;
 
-/// Closes rows that have been open for longer than this.
+/// Closes rows that have been open for longer than `open_ms`.
 pub(super) async fn abandoned(
     database: &Database,
     open_ms: u64,
@@ -23,7 +22,7 @@ pub(super) async fn abandoned(
     repeat(database, sql, open_ms, ours).await
 }
 
-/// Deletes rows of battles that began before that.
+/// Deletes the rows of battles that started more than `reports_ms` ago.
 pub(super) async fn old(
     database: &Database,
     reports_ms: u64,
