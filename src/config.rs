@@ -1,14 +1,15 @@
-//! Settings: where they come from, what they may be, and when the server refuses to start.
+//! Loading and validation of the server's settings.
 //!
-//! Each setting is one row of `config/table.rs`: its name, flag, default, range and explanation stand there
-//! and nowhere else, so `--help`, the refusals and the values can't disagree. A flag wins over the
-//! environment, the environment over the file named by `--config`, the file over the default.
+//! Each setting is one row in `config/table.rs`, the only place that defines its name, flag, default, range and
+//! description, so `--help`, error messages and parsing cannot disagree. The order of precedence is: flag, environment,
+//! the `--config` file, default.
 //!
-//! Everything is checked before anything is opened. All bad settings are reported at once, each with
-//! its name, its value, where it was read and what is allowed; the value of a secret is never shown.
-//! Keys of the file that are no setting are refused: a misspelt limit must not be silently absent.
-//! An empty value counts as not set, because compose files pass those; blanks and quotes around one are left
-//! out (`typed.rs`). What was given and has no effect is said in [`Settings::remarks`].
+//! All settings are validated before anything is opened. Invalid settings are reported together, each with its name,
+//! value, source and allowed values. Secret values are never shown. Unknown keys in the file are rejected, so that a
+//! misspelt limit is not silently ignored.
+//!
+//! An empty value is treated as unset, because Compose files pass such values. Surrounding whitespace and quotes are
+//! stripped (`typed.rs`). Settings that were given but have no effect are reported in [`Settings::remarks`].
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -62,158 +63,158 @@ use setting::NotAllowed;
 
 use crate::events::Event;
 
-/// What the program was started as; it picks the defaults and the checks.
+/// The mode that the server was started in. It selects the defaults and the checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
-    /// `serverv2 dev`: on loopback, needing nothing.
+    /// `serverv2 dev`: listens on loopback and needs no configuration.
     Dev,
     /// `serverv2 run`: production.
     Run,
 }
 
-/// Every setting, parsed and in range.
+/// All settings, parsed and validated.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// What the program was started as.
+    /// The mode that the server was started in.
     pub mode: Mode,
 
-    /// Address on which HTTP and Socket.IO are served.
+    /// IP address that HTTP and Socket.IO listen on.
     pub bind_host: IpAddr,
-    /// Port of HTTP and Socket.IO; 0 takes any free one.
+    /// Port for HTTP and Socket.IO. 0 picks a free port.
     pub port: u16,
-    /// Origins that browsers may call from, as browsers write them.
+    /// Allowed CORS origins, normalised as browsers send them.
     pub cors_origins: Vec<String>,
-    /// Connections served at once, if it was said; one more is closed as soon as it is accepted.
+    /// Maximum number of concurrent connections, if set. Further connections are closed as soon as they are accepted.
     pub connections_max: Option<usize>,
-    /// How long a connection may be idle between two requests, if it was said.
+    /// Timeout for a connection that is idle between requests, if set.
     pub http_idle_timeout: Option<Duration>,
-    /// Largest request body, bytes.
+    /// Maximum request body size, in bytes.
     pub body_bytes_max: usize,
 
-    /// This node's place in the cluster.
+    /// This node's id in the cluster.
     pub node_id: u64,
-    /// Where this node keeps its log, snapshots and records.
+    /// Directory for this node's Raft log, snapshots and records.
     pub data_dir: PathBuf,
-    /// Whether other nodes may join and the cluster routes answer in full.
+    /// Whether other nodes may join and the cluster routes return full responses.
     pub cluster_enabled: bool,
-    /// Which cluster this is, among several in one network.
+    /// Name that distinguishes this cluster from others on the same network.
     pub cluster_name: String,
-    /// What nodes prove to each other.
+    /// Shared secret with which nodes authenticate each other.
     pub cluster_secret: Option<Secret>,
-    /// The nodes that form the cluster; empty for a cluster of one.
+    /// Peer addresses of the nodes that form the cluster, by node id. Empty for a single-node cluster.
     pub peers: BTreeMap<u64, String>,
-    /// Where this node listens for its peers, if it was said.
+    /// Socket address to listen on for peers, if set.
     pub peer_bind: Option<SocketAddr>,
-    /// The folder of this node's certificates.
+    /// Directory of this node's peer certificates.
     pub peer_certs: Option<PathBuf>,
-    /// Whether nodes speak to each other by TLS, if that was said.
+    /// TLS mode for peer connections, if set.
     pub peer_tls: Option<PeerTlsWish>,
-    /// The folder of the certificate for players, where this node speaks TLS itself.
+    /// Directory of the public certificate, if this node terminates TLS for players itself.
     pub tls_certs: Option<PathBuf>,
-    /// Silence after which a node is counted out.
+    /// Time without contact after which a node is marked dead.
     pub node_gone_after: Duration,
-    /// From when a stopping node says that it is not ready until it cuts its first client.
+    /// Delay between a draining node reporting that it is not ready and disconnecting its first client.
     pub drain_notice: Duration,
-    /// Over which time it cuts its clients.
+    /// Period over which a draining node disconnects its clients.
     pub drain_period: Duration,
-    /// Name of this node in answers to operators.
+    /// Name of this node in responses to operators.
     pub instance_id: String,
-    /// Host name of this node in answers to operators.
+    /// Host name of this node in responses to operators.
     pub instance_host: String,
-    /// Where HAProxy's agent checks are answered, if at all.
+    /// Socket address for HAProxy agent checks, if enabled.
     pub agent_bind: Option<SocketAddr>,
-    /// Key under which access tokens are signed.
+    /// Key for signing access tokens.
     pub jwt_secret: Option<Secret>,
-    /// Tokens, and how often a client may ask.
+    /// Token and rate limit settings.
     pub auth: AuthSettings,
 
-    /// Pause between two heartbeats of the Raft leader.
+    /// Interval between the Raft leader's heartbeats.
     pub raft_heartbeat: Duration,
-    /// Shortest wait before a follower stands for election.
+    /// Minimum election timeout.
     pub raft_election_min: Duration,
-    /// Longest wait before a follower stands for election.
+    /// Maximum election timeout.
     pub raft_election_max: Duration,
-    /// Log entries after which a snapshot is made.
+    /// Number of Raft log entries between snapshots.
     pub raft_snapshot_entries: u64,
-    /// Log entries kept behind a snapshot.
+    /// Number of Raft log entries retained before the latest snapshot.
     pub raft_keep_entries: u64,
-    /// Proposals of this node waiting for commit; one more is refused as busy.
+    /// Maximum number of this node's proposals waiting to be committed. Further proposals are rejected as busy.
     pub proposals_waiting_max: usize,
 
-    /// Folder of packs to load beside the built-in one.
+    /// Directory of packs to load in addition to the built-in one.
     pub packs_dir: Option<PathBuf>,
-    /// The same under the name of the existing server.
+    /// The Node server's name for `packs_dir`.
     pub(crate) arcadia_packs_dir: Option<PathBuf>,
-    /// Time for the choices of one turn.
+    /// Time limit for the choices of one turn.
     pub turn_time_limit: Duration,
-    /// Time of one player for all his choices.
+    /// Time limit for all choices of one player in a battle.
     pub total_time_limit: Duration,
-    /// Whether anybody has set one of the two: then they count in every rule set.
+    /// Whether either time limit was set explicitly. If so, they override those of every rule set.
     pub clocks_are_given: bool,
-    /// Whether anybody may watch battles of matched players.
+    /// Whether anyone may spectate matchmade battles.
     pub public_battles: bool,
-    /// How much later than the players he sees them.
+    /// How far spectators lag behind the players.
     pub spectator_delay: Duration,
-    /// Time to come back to a battle after a lost connection; zero loses it at once.
+    /// Grace period for reconnecting to a battle. With zero, a disconnected player loses immediately.
     pub disconnect_grace: Duration,
-    /// Events per second of one socket, in the long run.
+    /// Sustained rate limit per socket, in events per second.
     pub socket_events_per_second: u32,
-    /// Events of one socket that may come at once.
+    /// Burst limit per socket, in events.
     pub socket_events_burst: u32,
-    /// Overruns after which a socket is cut.
+    /// Number of rate limit violations after which a socket is disconnected.
     pub socket_overruns_max: u32,
-    /// Events and requests of one player per second; 0: no limit.
+    /// Rate limit per player, in events and requests per second. 0 means no limit.
     pub player_events_per_second: u32,
-    /// Events and requests from one address per second; 0: no limit.
+    /// Rate limit per IP address, in events and requests per second. 0 means no limit.
     pub address_events_per_second: u32,
-    /// Events of which one player may send only so many per second.
+    /// Per-player rate limits for individual events, in events per second.
     pub(crate) event_limits: Vec<(Event, u32)>,
-    /// Connections from one address; 0: no limit.
+    /// Maximum number of connections per IP address. 0 means no limit.
     pub connections_per_address: usize,
-    /// Largest Socket.IO message, bytes.
+    /// Maximum Socket.IO message size, in bytes.
     pub socket_payload_bytes_max: usize,
 
-    /// A database of the operator's own.
+    /// External database settings.
     pub database: DatabaseSettings,
 
-    /// A Redis that other services share.
+    /// Settings for a Redis shared with other services.
     pub redis: RedisSettings,
-    /// What is told to sockets beside the game.
+    /// Announcement settings.
     pub announce: AnnounceSettings,
 
-    /// E-mail and verification codes.
+    /// Email and verification code settings.
     pub mail: MailSettings,
 
-    /// Battle reports.
+    /// Battle report settings.
     pub reports: ReportSettings,
 
-    /// Pages for browsers, and bots.
+    /// Web page and bot settings.
     pub pages: PageSettings,
 
-    /// Traces.
+    /// Tracing settings.
     pub traces: TraceSettings,
 
-    /// How log lines look.
+    /// Format of log lines.
     pub log_format: LogFormat,
-    /// Which log lines are written.
+    /// Filter for log lines.
     pub log_level: String,
 
-    /// What was given and is not taken as it stands, a sentence each: to be logged at start.
+    /// Warnings about settings that were ignored or adjusted, one sentence each. They are logged at startup.
     pub remarks: Vec<String>,
 }
 
 impl Settings {
-    /// Refuses what only makes sense for one node, where so many on this machine are to share it.
+    /// Rejects settings that only make sense for a single node, when `nodes` nodes on this host will share them.
     pub fn check_for_several(&self, nodes: u16) -> Result<(), BadSettings> {
         let mut problems = Vec::new();
         let mut must = |right: bool, text: String| {
             if !right {
-                problems.push(Problem(format!("several nodes are to be started: {text}")));
+                problems.push(Problem(format!("when starting several nodes, {text}")));
             }
         };
         let last = peers::MAX_PORT_WITH_PEER - (nodes - 1);
-        must(self.port <= last, format!("PORT is \"{}\": allowed is at most {last}", self.port));
-        must(self.node_id == 1, "NODE_ID must not be set, they are numbered from 1".into());
+        must(self.port <= last, format!("PORT is \"{}\": expected at most {last}", self.port));
+        must(self.node_id == 1, "NODE_ID must not be set: the nodes are numbered from 1".into());
         must(self.peers.is_empty(), "PEERS must not be set".into());
         must(self.peer_bind.is_none(), "PEER_BIND must not be set".into());
         must(self.agent_bind.is_none(), "AGENT_BIND must not be set".into());
@@ -223,18 +224,18 @@ impl Settings {
         if problems.is_empty() { Ok(()) } else { Err(BadSettings(problems)) }
     }
 
-    /// One name for what was given by either.
+    /// Merges `ARCADIA_PACKS_DIR` into `packs_dir`.
     fn unite_packs_dirs(&mut self) {
         match (&self.packs_dir, self.arcadia_packs_dir.take()) {
             (None, other) => self.packs_dir = other,
             (Some(own), Some(other)) if *own != other => {
-                self.remarks.push("ARCADIA_PACKS_DIR is ignored: PACKS_DIR is set, too".into());
+                self.remarks.push("ARCADIA_PACKS_DIR is ignored because PACKS_DIR is also set".into());
             }
             (Some(_), _) => {}
         }
     }
 
-    /// Every field at a value that the defaults of the table replace.
+    /// Returns placeholder settings, to be overwritten with the defaults from the table.
     fn blank(mode: Mode) -> Self {
         Self {
             mode,
@@ -298,14 +299,14 @@ impl Settings {
     }
 }
 
-/// What no single value can show.
+/// Checks constraints that involve several settings.
 fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
     let loopback = settings.bind_host.is_loopback();
     let host = settings.bind_host;
     match settings.mode {
         Mode::Dev if !loopback => problems.push(Problem::text(format!(
-            "BIND_HOST is \"{host}\": `dev` serves loopback addresses only (127.0.0.1, ::1), because it \
-             needs no secrets; use `run` to serve others"
+            "BIND_HOST is \"{host}\": `dev` listens only on loopback addresses (127.0.0.1, ::1), because it \
+             requires no secrets; use `run` to listen on other addresses"
         ))),
         Mode::Run if settings.cluster_enabled => {
             if settings.jwt_secret.is_none() {
@@ -317,9 +318,9 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
             }
             if !loopback && settings.cluster_secret.is_none() {
                 problems.push(Problem::text(format!(
-                    "CLUSTER_SECRET is not set and BIND_HOST is \"{host}\": off loopback, nodes must \
-                     prove to each other that they belong together; set it, or bind to 127.0.0.1, or \
-                     set CLUSTER_ENABLED to \"false\" for a single node"
+                    "CLUSTER_SECRET is not set and BIND_HOST is \"{host}\": on a non-loopback address, nodes must \
+                     authenticate each other; set it, or bind to 127.0.0.1, or set CLUSTER_ENABLED to \"false\" \
+                     for a single node"
                 )));
             }
         }
@@ -329,14 +330,14 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
         && !agent.ip().is_loopback()
     {
         problems.push(Problem::text(format!(
-            "AGENT_BIND is \"{agent}\": `dev` serves loopback addresses only (127.0.0.1, ::1)"
+            "AGENT_BIND is \"{agent}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
         )));
     }
     if let (Mode::Dev, Some(console)) = (settings.mode, settings.pages.console_bind)
         && !console.ip().is_loopback()
     {
         problems.push(Problem::text(format!(
-            "CONSOLE_BIND is \"{console}\": `dev` serves loopback addresses only (127.0.0.1, ::1)"
+            "CONSOLE_BIND is \"{console}\": `dev` listens only on loopback addresses (127.0.0.1, ::1)"
         )));
     }
     peers::check(settings, problems);
@@ -344,42 +345,42 @@ fn check_together(settings: &Settings, problems: &mut Vec<Problem>) {
     let (min, max) = (settings.raft_election_min, settings.raft_election_max);
     if min >= max {
         problems.push(Problem::text(format!(
-            "RAFT_ELECTION_MIN_MS is \"{}\": allowed is less than RAFT_ELECTION_MAX_MS (\"{}\")",
+            "RAFT_ELECTION_MIN_MS is \"{}\": expected less than RAFT_ELECTION_MAX_MS (\"{}\")",
             min.as_millis(),
             max.as_millis()
         )));
     }
     if settings.raft_heartbeat * 2 > min {
         problems.push(Problem::text(format!(
-            "RAFT_HEARTBEAT_MS is \"{}\": allowed is at most half of RAFT_ELECTION_MIN_MS (\"{}\"), so \
-             that one lost heartbeat starts no election",
+            "RAFT_HEARTBEAT_MS is \"{}\": expected at most half of RAFT_ELECTION_MIN_MS (\"{}\"), so that one \
+             lost heartbeat does not start an election",
             settings.raft_heartbeat.as_millis(),
             min.as_millis()
         )));
     }
     if settings.turn_time_limit > settings.total_time_limit {
         problems.push(Problem::text(format!(
-            "TURN_TIME_LIMIT is \"{}\": allowed is at most TOTAL_TIME_LIMIT (\"{}\")",
+            "TURN_TIME_LIMIT is \"{}\": expected at most TOTAL_TIME_LIMIT (\"{}\")",
             settings.turn_time_limit.as_secs(),
             settings.total_time_limit.as_secs()
         )));
     }
 }
 
-/// One thing that is wrong, as a sentence for the operator.
+/// One configuration error, as a sentence for the operator.
 #[derive(Debug, PartialEq, Eq)]
 struct Problem(String);
 
 impl Problem {
     fn value(setting: &Setting, value: &str, origin: Origin, refused: &NotAllowed) -> Self {
         let shown = if setting.secret { "(hidden)".to_owned() } else { format!("{value:?}") };
-        // Of what is hidden, too, it can be seen what is wrong.
+        // Describe anomalies in values that are redacted or hard to read, so that the error can still be diagnosed.
         let is_unclear = setting.secret || typed::is_garbled(value);
         let oddity = typed::oddity(value).filter(|_| is_unclear);
         let oddity = oddity.map_or_else(String::new, |oddity| format!(", {oddity}"));
         let part = refused.part.as_ref().map_or_else(String::new, |part| format!(", not {part:?}"));
         let (name, allowed) = (setting.name, setting.allowed());
-        Self(format!("{name} is {shown} ({origin}{oddity}): allowed is {allowed}{part}"))
+        Self(format!("{name} is {shown} ({origin}{oddity}): expected {allowed}{part}"))
     }
 
     fn text(text: String) -> Self {
@@ -387,13 +388,13 @@ impl Problem {
     }
 }
 
-/// Why the server does not start: every bad setting, a line each.
+/// Error that lists all invalid settings, one per line.
 #[derive(Debug, PartialEq, Eq)]
 pub struct BadSettings(Vec<Problem>);
 
 impl fmt::Display for BadSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("bad settings, nothing was started:")?;
+        f.write_str("invalid settings, nothing was started:")?;
         for Problem(text) in &self.0 {
             write!(f, "\n  {text}")?;
         }

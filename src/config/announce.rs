@@ -1,22 +1,22 @@
-//! Settings of what is told to sockets beside the game.
+//! Settings for announcements: events outside the game that are broadcast to sockets.
 
 use super::Problem;
 use super::setting::NotAllowed;
 use crate::events::is_free_name;
 
-/// Names in one list.
+/// Maximum number of event names in a list.
 const EVENTS_MAX: usize = 64;
 
-/// What may be announced, and how Node processes take part.
+/// The events that may be announced, and interoperation with Node processes.
 #[derive(Clone, Debug, Default)]
 pub struct AnnounceSettings {
     /// Events that admins may announce.
     pub events: Vec<String>,
-    /// Whether Node processes at the same Redis take part.
+    /// Whether events are exchanged with Node processes that use the same Redis.
     pub node_interop: bool,
-    /// Events of theirs that pass, and of ours that they hear.
+    /// Events that are forwarded to and from the Node processes.
     pub node_events: Vec<String>,
-    /// What their channels begin with.
+    /// Prefix of the Node processes' Redis channels.
     pub node_key: String,
 }
 
@@ -24,14 +24,14 @@ impl AnnounceSettings {
     pub(super) fn check(&self, has_redis: bool, problems: &mut Vec<Problem>) {
         if self.node_interop && !has_redis {
             problems.push(Problem::text(
-                "NODE_INTEROP is true: REDIS_URL or REDIS_HOST must name the Redis of the Node processes"
+                "NODE_INTEROP is true: REDIS_URL or REDIS_HOST must point to the Redis that the Node processes use"
                     .into(),
             ));
         }
     }
 }
 
-/// Names of events, none of which is one of the game's.
+/// Parses a list of event names, rejecting reserved names such as the game's own events.
 pub(super) fn events(parts: &[&str]) -> Result<Vec<String>, NotAllowed> {
     if parts.is_empty() {
         return Err(NotAllowed::default());

@@ -1,4 +1,4 @@
-//! Settings of tokens, of who may act without one, and of how often a client may ask.
+//! Settings for tokens, guest authentication and rate limits.
 
 use serverv2_machine::{Lifetimes, Network};
 
@@ -6,70 +6,70 @@ use super::Secret;
 use super::setting::NotAllowed;
 use crate::addresses::mail::is_address;
 
-/// Everything about tokens and rates.
+/// Token and rate limit settings.
 #[derive(Clone, Debug, Default)]
 pub struct AuthSettings {
-    /// A secret whose tokens are accepted beside those of `JWT_SECRET`.
+    /// Previous signing secret. Its tokens are accepted in addition to those of `JWT_SECRET`.
     pub previous_secret: Option<Secret>,
-    /// The secrets with the blanks around them that were left out: others may have signed with those.
+    /// The secrets before surrounding whitespace was trimmed. Other services may have signed tokens with these.
     pub secrets_as_given: Vec<Secret>,
-    /// How long access tokens are valid.
+    /// Lifetime of access tokens.
     pub access_lifetime: Lifetime,
-    /// How long refresh tokens are valid.
+    /// Lifetime of refresh tokens.
     pub refresh_lifetime: Lifetime,
-    /// Whether a guest, too, has to prove by token to be himself.
+    /// Whether guests must also authenticate with a token.
     pub guests_need_tokens: bool,
-    /// E-mail addresses whose owners are admins, in lower case.
+    /// Email addresses of admins, in lower case.
     pub admin_emails: Vec<String>,
-    /// Requests of one client to `/auth` in a minute; 0: no limit.
+    /// Rate limit for `/auth`, in requests per client per minute. 0 means no limit.
     pub rate_auth: u32,
-    /// Requests of one client to `/email` in a minute; 0: no limit.
+    /// Rate limit for `/email`, in requests per client per minute. 0 means no limit.
     pub rate_email: u32,
-    /// Requests of one client to `/cluster/assign` in a minute; 0: no limit.
+    /// Rate limit for `/cluster/assign`, in requests per client per minute. 0 means no limit.
     pub rate_assign: u32,
-    /// Proxies whose `X-Forwarded-For` counts.
+    /// Proxies whose `X-Forwarded-For` header is trusted.
     pub trusted_proxies: Vec<Network>,
 }
 
 impl AuthSettings {
-    /// How long new tokens are valid.
+    /// Returns the lifetimes of new tokens.
     pub fn lifetimes(&self) -> Lifetimes {
         Lifetimes { access_ms: self.access_lifetime.ms, refresh_ms: self.refresh_lifetime.ms }
     }
 
-    /// Secrets whose tokens are accepted though none is signed with them.
+    /// Returns the secrets that are used only to verify tokens, not to sign them.
     pub fn other_secrets(&self) -> impl Iterator<Item = &Secret> {
         self.previous_secret.iter().chain(&self.secrets_as_given)
     }
 }
 
-/// How long a token is valid.
+/// Lifetime of a token.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Lifetime {
-    /// Milliseconds.
+    /// The lifetime in milliseconds.
     pub ms: u64,
-    /// What clients are told, seconds (contract 1.6): the existing server knows it for hours, minutes
-    /// and days only, and says a day for everything else.
+    /// The lifetime reported to clients, in seconds (contract 1.6). The Node server computes it only for hours, minutes
+    /// and days, and reports one day for any other unit.
     pub told_s: u64,
 }
 
 #[cfg(test)]
 impl AuthSettings {
-    /// Settings that trust these proxies and say nothing else.
+    /// Returns default settings that trust the given proxies.
     pub(crate) fn trusting(list: &str) -> Self {
         Self { trusted_proxies: networks(&super::typed::parts(list)).unwrap(), ..Self::default() }
     }
 }
 
 const DAY_S: u64 = 86_400;
-/// As the existing server's library counts.
+/// 365.25 days, as in the Node server's library.
 const YEAR_MS: u64 = 365 * DAY_S * 1_000 + DAY_S * 250;
-/// Longest lifetime, milliseconds: a hundred years.
+/// Maximum lifetime in milliseconds: 100 years.
 const LIFETIME_MAX_MS: u64 = 100 * YEAR_MS;
 
 impl Lifetime {
-    /// A number with a unit, or of milliseconds: `180d`, `12h`, `30m`, `45s`, `2w`, `1y`, `60000`. The units'
-    /// whole names are taken too, as that library does.
+    /// Parses a number with a unit, or a number of milliseconds: `180d`, `12h`, `30m`, `45s`, `2w`, `1y`, `60000`. Like
+    /// the Node server's library, it also accepts full unit names.
     pub(super) fn parse(text: &str) -> Option<Self> {
         let digits = text.bytes().take_while(u8::is_ascii_digit).count();
         let (number, unit) = text.split_at(digits);

@@ -1,46 +1,46 @@
-//! Settings of a database of the operator's own.
+//! Settings for an external database.
 
 use super::{Problem, Secret};
 use crate::addresses::postgres::{self, Target};
 
-/// Where accounts are kept, if not in the cluster's own records.
+/// The external database that stores accounts instead of the cluster's own records, if any.
 #[derive(Clone, Debug, Default)]
 pub struct DatabaseSettings {
-    /// A PostgreSQL database.
+    /// The parsed PostgreSQL connection string.
     pub(crate) target: Option<Target>,
-    /// Its connection string.
+    /// Value of `DATABASE_URL`.
     pub(super) url: Option<Secret>,
-    /// The same under the name that Supabase's users know.
+    /// Value of `SUPABASE_DB_URL`, an alias for `DATABASE_URL`.
     pub(super) supabase_url: Option<Secret>,
-    /// Whether the existing server's `SUPABASE_URL` is set, which names an HTTP API.
+    /// Whether the Node server's `SUPABASE_URL`, the URL of an HTTP API, is set.
     pub(super) api_named: bool,
-    /// Connections that this node may have open.
+    /// Maximum number of database connections of this node.
     pub connections_max: u32,
 }
 
 impl DatabaseSettings {
-    /// One name for what was given by either.
+    /// Merges the two URL settings and parses the result into `target`.
     pub(super) fn unite(&mut self, problems: &mut Vec<Problem>) {
         match (&self.url, self.supabase_url.take()) {
             (Some(url), Some(other)) if *url != other => problems.push(Problem::text(
-                "DATABASE_URL and SUPABASE_DB_URL are both set and differ: set one of them".into(),
+                "DATABASE_URL and SUPABASE_DB_URL are both set and differ: set only one of them".into(),
             )),
             (None, Some(other)) => self.url = Some(other),
             (None, None) if self.api_named => problems.push(Problem::text(
-                "SUPABASE_URL is set and DATABASE_URL is not: this server speaks to the database itself, \
-                 not to Supabase's HTTP API. Set DATABASE_URL (or SUPABASE_DB_URL) to the connection \
-                 string: in the Supabase dashboard open the project, press \"Connect\", choose \"Direct \
-                 connection\" or \"Session pooler\", copy the URI and put the database's password in place \
-                 of [YOUR-PASSWORD]. To keep players in the cluster's own records, unset SUPABASE_URL"
+                "SUPABASE_URL is set and DATABASE_URL is not: this server connects directly to the database, not \
+                 to Supabase's HTTP API. Set DATABASE_URL (or SUPABASE_DB_URL) to the connection string: in the \
+                 Supabase dashboard open the project, press \"Connect\", choose \"Direct connection\" or \"Session \
+                 pooler\", copy the URI and replace [YOUR-PASSWORD] with the database password. To store players \
+                 in the cluster's own records, unset SUPABASE_URL"
                     .into(),
             )),
             _ => {}
         }
         match self.url.as_ref().map(|url| postgres::target(url.reveal())).transpose() {
             Ok(target) => self.target = target,
-            // What is wrong with it can be said without showing it.
+            // The error describes the problem without revealing the URL.
             Err(problem) => problems.push(Problem::text(format!(
-                "DATABASE_URL is (hidden) and can't be used: {problem}"
+                "DATABASE_URL is (hidden) and cannot be used: {problem}"
             ))),
         }
     }

@@ -1,19 +1,19 @@
-//! Variables of the existing server that have no meaning here. Whoever still sets one is told, and what to set
-//! instead.
+//! Environment variables of the Node server that have no effect here. Setting one produces a warning that names its
+//! replacement, if there is one.
 
 use std::ffi::OsString;
 
 use super::{platform, typed};
 
-/// Names, and what takes their place.
+/// Variables that have a replacement, with a hint about it.
 pub(super) const REPLACED: &[(&[&str], &str)] = &[
     (
         &["SUPABASE_ANON_KEY", "SUPABASE_SERVICE_KEY"],
-        "the database is spoken to directly, by DATABASE_URL",
+        "use DATABASE_URL to connect directly to the database",
     ),
     (
         &["SENDGRID_API_KEY", "AWS_SES_REGION", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"],
-        "mails go through a relay, by SMTP_HOST",
+        "use SMTP_HOST to send email through an SMTP relay",
     ),
     (
         &[
@@ -25,7 +25,7 @@ pub(super) const REPLACED: &[(&[&str], &str)] = &[
             "EMAIL_SMTP_PASSWORD",
             "EMAIL_FROM_ADDRESS",
         ],
-        "the names are SMTP_HOST, SMTP_PORT, SMTP_SECURE, SMTP_USER, SMTP_PASS and EMAIL_FROM",
+        "use SMTP_HOST, SMTP_PORT, SMTP_SECURE, SMTP_USER, SMTP_PASS and EMAIL_FROM",
     ),
     (
         &[
@@ -33,14 +33,14 @@ pub(super) const REPLACED: &[(&[&str], &str)] = &[
             "CLUSTER_HEALTH_CHECK_INTERVAL",
             "CLUSTER_FAILOVER_TIMEOUT",
         ],
-        "a node is counted out by NODE_GONE_AFTER_MS",
+        "use NODE_GONE_AFTER_MS to set when a node is marked dead",
     ),
-    (&["GRPC_PORT", "GRPC_BIND_ADDRESS"], "nodes reach each other by PEERS and PEER_BIND"),
-    (&["RECONNECT_WINDOW_TTL"], "the time to come back is DISCONNECT_GRACE_PERIOD_TTL"),
-    (&["NODE_ENV"], "what is logged is said by LOG_LEVEL"),
+    (&["GRPC_PORT", "GRPC_BIND_ADDRESS"], "use PEERS and PEER_BIND to connect the nodes"),
+    (&["RECONNECT_WINDOW_TTL"], "use DISCONNECT_GRACE_PERIOD_TTL to set the time to reconnect"),
+    (&["NODE_ENV"], "use LOG_LEVEL to control logging"),
 ];
 
-/// Names of what there is nothing like here.
+/// Variables that have no equivalent here.
 pub(super) const WITHOUT_MEANING: &[&str] = &[
     "CLUSTER_INSTANCE_REGION",
     "BATTLE_SERVER_URL",
@@ -88,19 +88,19 @@ pub(super) const WITHOUT_MEANING: &[&str] = &[
     "LB_ENABLE_THRESHOLD_FILTERING",
 ];
 
-/// One sentence for all names with the same one.
+/// Returns the warnings for the variables that are set. Variables with the same hint share one warning.
 pub(super) fn remarks(env: &dyn Fn(&str) -> Option<OsString>) -> Vec<String> {
     let is_set = |name: &&&str| {
         let value = env(name);
         let text = value.as_ref().map(|value| value.to_string_lossy()).unwrap_or_default();
         !typed::bare(&text).is_empty() && platform::port_of_link(&text).is_none()
     };
-    let without = (WITHOUT_MEANING, "there is nothing here that it could set");
+    let without = (WITHOUT_MEANING, "this server has no equivalent");
     let all = REPLACED.iter().copied().chain([without]);
     all.filter_map(|(names, why)| {
         let names: Vec<&str> = names.iter().filter(is_set).copied().collect();
         (!names.is_empty())
-            .then(|| format!("{} of the existing server: ignored, {why}", names.join(", ")))
+            .then(|| format!("{} (Node server): ignored; {why}", names.join(", ")))
     })
     .collect()
 }
@@ -114,13 +114,13 @@ mod tests {
     fn each_variable_without_meaning_is_named_and_none_of_them_is_a_setting() {
         let names = REPLACED.iter().flat_map(|(names, _)| *names).chain(WITHOUT_MEANING);
         for name in names {
-            assert!(SETTINGS.iter().all(|setting| setting.name != *name), "{name} has a meaning");
+            assert!(SETTINGS.iter().all(|setting| setting.name != *name), "{name} is a real setting");
             let env = |value: &'static str| {
                 move |asked: &str| (asked == *name).then(|| OsString::from(value))
             };
             let said = remarks(&env("x7Q"));
             assert!(said.len() == 1 && said[0].starts_with(name), "{said:?}");
-            assert!(!said[0].contains("x7Q"), "it may be a secret");
+            assert!(!said[0].contains("x7Q"), "the value may be a secret");
             assert_eq!(remarks(&env(" \r")), Vec::<String>::new());
         }
     }

@@ -1,4 +1,4 @@
-//! The settings file: TOML, one flat table, keys as in the environment but in lower case.
+//! The configuration file: one flat TOML table whose keys are the environment variable names in lower case.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -6,10 +6,10 @@ use std::path::Path;
 use super::{Problem, SECRET_FILES, SETTINGS};
 use crate::text;
 
-/// Largest file; a larger one is none of settings.
+/// Maximum size of the configuration file.
 pub(crate) const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
-/// Values of the file as text, by the setting's name.
+/// The file's values as strings, by setting name.
 #[derive(Debug, Default)]
 pub(super) struct FileSettings(BTreeMap<&'static str, String>);
 
@@ -19,20 +19,20 @@ impl FileSettings {
     }
 }
 
-/// Reads the file; what is wrong with it goes to `problems`.
+/// Reads the file and appends any errors to `problems`.
 pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
     let shown = path.display();
     let table = text::file::read(path, FILE_BYTES_MAX)
-        .map_err(|why| format!("--config is \"{shown}\": it can't be read: {why}"))
+        .map_err(|why| format!("--config is \"{shown}\": cannot read the file: {why}"))
         .and_then(|text| {
             text.parse::<toml::Table>().map_err(|error| {
-                // The library's own text quotes the line, which may hold a secret.
+                // Avoid the library's full error text: it quotes the line, which may contain a secret.
                 let before = text.get(..error.span().map_or(0, |span| span.start)).unwrap_or("");
                 let line = before.matches('\n').count() + 1;
                 let hint = text::file::lookalike(&text, line);
                 let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
                 let why = error.message();
-                format!("--config is \"{shown}\": it is no TOML: line {line}: {why}{hint}")
+                format!("--config is \"{shown}\": invalid TOML: line {line}: {why}{hint}")
             })
         });
     let mut settings = FileSettings::default();
@@ -48,7 +48,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
             match value {
                 toml::Value::String(path) => drop(settings.0.insert(secret.name, path)),
                 other => problems.push(Problem::text(format!(
-                    "{} is a {} (from the file): allowed is the path of a file",
+                    "{} is a {} (from the file): expected a file path",
                     secret.name,
                     other.type_str()
                 ))),
@@ -57,8 +57,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
         }
         let Some(setting) = SETTINGS.iter().find(|setting| setting.file_key() == key) else {
             problems.push(Problem::text(format!(
-                "\"{key}\" in \"{shown}\" is no setting; allowed are the names that --help lists, in \
-                 lower case"
+                "\"{key}\" in \"{shown}\" is not a setting; use the names that --help lists, in lower case"
             )));
             continue;
         };
@@ -71,7 +70,7 @@ pub(super) fn read(path: &Path, problems: &mut Vec<Problem>) -> FileSettings {
             }
             other => {
                 problems.push(Problem::text(format!(
-                    "{} is a {} (from the file): allowed is {}",
+                    "{} is a {} (from the file): expected {}",
                     setting.name,
                     other.type_str(),
                     setting.allowed()

@@ -1,10 +1,10 @@
-//! Defaults that follow what was set: one setting may be given alone at either end of its range.
+//! Defaults that adapt to related settings, so that any one setting can be set alone to either end of its range.
 
 use std::time::Duration;
 
 use super::Settings;
 
-/// Moves those defaults out of the way that a given value would contradict.
+/// Adjusts the defaults that would conflict with an explicitly set value.
 pub(super) fn fit(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
     if !given("RAFT_ELECTION_MIN_MS") {
         let mut min = settings.raft_election_min;
@@ -23,7 +23,7 @@ pub(super) fn fit(settings: &mut Settings, given: &dyn Fn(&str) -> bool) {
         settings.raft_heartbeat = settings.raft_heartbeat.min(settings.raft_election_min / 2);
     }
     if !given("PLAYER_EVENTS_PER_SECOND") {
-        // A player's burst is that of three seconds.
+        // A player's burst allowance is three seconds' worth of events.
         let of_three_sockets =
             settings.socket_events_burst.max(3 * settings.socket_events_per_second);
         settings.player_events_per_second = settings.player_events_per_second.max(of_three_sockets);

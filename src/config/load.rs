@@ -1,4 +1,4 @@
-//! From what was given to settings: which source counts, and what is wrong or odd about its values.
+//! Loads settings from their sources: applies precedence, validates the values and collects warnings.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -12,17 +12,17 @@ use super::{
     platform, secret_files, typed,
 };
 
-/// Where values are looked for. Tests hand in their own.
+/// The sources that settings are read from. Tests supply their own.
 pub struct Sources<'a> {
-    /// Flags as given, by the name of the setting, or of a secret's file.
+    /// Command-line flags, keyed by the name of the setting or of its `_FILE` variant.
     pub flags: BTreeMap<&'static str, String>,
-    /// The environment.
+    /// Looks up an environment variable.
     pub env: &'a dyn Fn(&str) -> Option<OsString>,
-    /// The file named by `--config`.
+    /// The file given by `--config`.
     pub file: Option<PathBuf>,
 }
 
-/// The settings of this start, or everything that is wrong with them.
+/// Loads and validates the settings. On failure, returns all errors.
 pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, BadSettings> {
     let mut problems = Vec::new();
     let file = match &sources.file {
@@ -67,27 +67,27 @@ pub fn load(mode: Mode, sources: &Sources<'_>) -> Result<Settings, BadSettings> 
     settings.database.unite(&mut problems);
     settings.redis.unite(&mut problems);
     settings.announce.check(settings.redis.address.is_some(), &mut problems);
-    // Relations between settings say little while one of them is no value at all.
+    // Constraints between settings are only meaningful once every value is valid.
     if problems.is_empty() {
         check_together(&settings, &mut problems);
     }
     if problems.is_empty() { Ok(settings) } else { Err(BadSettings(problems)) }
 }
 
-/// A setting as it counts, for people.
+/// The effective value of a setting, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Shown {
-    /// Its name.
+    /// The setting's name.
     pub name: &'static str,
-    /// Its value, if it may be seen and there is one.
+    /// The value, if there is one. Secrets are redacted.
     pub value: Option<String>,
-    /// Where the value was read.
+    /// The source of the value.
     pub origin: String,
-    /// Whether anybody has given it.
+    /// Whether the value was set explicitly.
     pub is_given: bool,
 }
 
-/// All settings, with where each comes from. They must have been found good.
+/// Returns all settings with their sources. The values are not validated.
 pub fn shown(mode: Mode, sources: &Sources<'_>) -> Vec<Shown> {
     let file = match &sources.file {
         None => FileSettings::default(),
@@ -109,7 +109,7 @@ pub fn shown(mode: Mode, sources: &Sources<'_>) -> Vec<Shown> {
     SETTINGS.iter().map(show).collect()
 }
 
-/// These settings alone, and which of them were given: what else a server was started with, a command need not know.
+/// Loads only the named settings, for commands that need no others. Also returns those that were set explicitly.
 pub fn only(
     names: &[&str],
     sources: &Sources<'_>,
@@ -141,25 +141,25 @@ pub fn only(
     if problems.is_empty() { Ok((settings, given)) } else { Err(BadSettings(problems)) }
 }
 
-/// Puts a value in its place. A data folder whose name was taken with the quotes around it stays the same.
+/// Parses and stores a value. If a data directory exists with the quotes of `DATA_DIR` in its name, it stays in use.
 fn set(setting: &Setting, settings: &mut Settings, value: &str) -> Result<(), NotAllowed> {
     setting.set(settings, value)?;
     let named = Path::new(value.trim());
     if setting.name == "DATA_DIR" && settings.data_dir != named && named.join("header").is_file() {
         settings.data_dir = named.to_owned();
         settings.remarks.push(format!(
-            "DATA_DIR is given in quotes, and there is a data folder with them in its name, {}: that is used",
+            "DATA_DIR is quoted, and a data directory exists with the quotes in its name: using {}",
             named.display()
         ));
     }
     Ok(())
 }
 
-/// A value, and where it was read.
+/// A value and its source, if the setting was given.
 pub(super) type Found = Option<(String, Origin)>;
 
-/// The first source that says something. An empty text does so as a flag or in the file alone, and only for
-/// what may be empty: no origins, no prefix.
+/// Returns the value from the highest-priority source that has one. An empty string is a value only in a flag or in the
+/// file, and only for settings that may be empty, such as a list of origins or a prefix.
 fn find(setting: &Setting, sources: &Sources<'_>, file: &FileSettings) -> Result<Found, Problem> {
     let says = |value: &str| !typed::bare(value).is_empty() || setting.may_be_empty();
     if let Some(value) = sources.flags.get(setting.name).filter(|value| says(value)) {
@@ -192,8 +192,8 @@ fn is_given(name: &str, sources: &Sources<'_>, file: &FileSettings) -> bool {
     setting.is_some_and(|setting| !matches!(find(setting, sources, file), Ok(None)))
 }
 
-/// Says what is odd about a secret, since nobody can look at it. Blanks around one were never taken for a part of
-/// it, but others that share `JWT_SECRET` may do so.
+/// Warns about anomalies in a secret, because its value is never shown. This server has always trimmed surrounding
+/// whitespace, but other services that share `JWT_SECRET` may not.
 fn remark_on_secret(setting: &Setting, value: &str, origin: Origin, settings: &mut Settings) {
     let Kind::Secret { .. } = setting.kind else { return };
     let (name, secret) = (setting.name, typed::secret(setting.name, value));
@@ -202,35 +202,35 @@ fn remark_on_secret(setting: &Setting, value: &str, origin: Origin, settings: &m
             settings.auth.secrets_as_given.push(Secret::new(value));
         }
         let end = if value.starts_with(typed::MARK) && !secret.starts_with(typed::MARK) {
-            "a byte order mark before it"
+            "a leading byte order mark"
         } else if value.ends_with('\r') {
-            "a carriage return at its end"
+            "a trailing carriage return"
         } else {
-            "blanks around it"
+            "surrounding whitespace"
         };
-        settings.remarks.push(format!("{name} is given with {end} ({origin}): that is left out"));
+        settings.remarks.push(format!("{name} has {end} ({origin}), which is stripped"));
     }
     if secret.starts_with(typed::MARK) {
         settings.remarks.push(format!(
-            "{name} is given with a byte order mark before it ({origin}): all nodes must have it, or none"
+            "{name} has a leading byte order mark ({origin}): either all nodes or none must have it"
         ));
     }
     if typed::is_quoted(secret) {
         settings
             .remarks
-            .push(format!("{name} is given in quotes ({origin}): they are a part of it"));
+            .push(format!("{name} is quoted ({origin}): the quotes are part of the secret"));
     }
 }
 
-/// Where a value was read.
+/// The source of a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Flag,
     Environment,
     File,
-    /// Of a secret: a file that holds nothing else.
+    /// A file that contains only the secret.
     SecretFile,
-    /// The same, put there by systemd.
+    /// A secret file supplied as a systemd credential.
     Credential,
     Default,
 }
@@ -241,8 +241,8 @@ impl fmt::Display for Origin {
             Self::Flag => "from the command line",
             Self::Environment => "from the environment",
             Self::File => "from the file",
-            Self::SecretFile => "from a file of its own",
-            Self::Credential => "from systemd's credentials",
+            Self::SecretFile => "from a secret file",
+            Self::Credential => "from a systemd credential",
             Self::Default => "the default",
         })
     }

@@ -1,56 +1,56 @@
-//! Settings of e-mail: who sends it, and how many codes may be asked for.
+//! Email settings: the provider, and rate limits for verification codes.
 
 use super::{Problem, Secret};
 
-/// Who sends mails.
+/// How emails are delivered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MailProvider {
-    /// Nobody: they are written to the log, for development.
+    /// Emails are logged instead of sent, for development.
     #[default]
     Console,
-    /// An SMTP relay.
+    /// Emails are sent through an SMTP relay.
     Smtp,
 }
 
-/// Everything about e-mail.
+/// Email settings.
 #[derive(Clone, Debug, Default)]
 pub struct MailSettings {
-    /// Who sends mails.
+    /// How emails are delivered.
     pub provider: MailProvider,
-    /// The address they come from.
+    /// The sender's email address.
     pub from: String,
-    /// The name beside it.
+    /// The sender's display name.
     pub from_name: String,
-    /// The relay; set where the provider is SMTP.
+    /// Host of the SMTP relay. Always set if the provider is SMTP.
     pub smtp_host: Option<String>,
-    /// The relay's port.
+    /// Port of the SMTP relay.
     pub smtp_port: u16,
-    /// Whether the relay speaks TLS from the first byte; `None`: if its port is that of such relays.
+    /// Whether the relay uses implicit TLS. If `None`, this is inferred from the port.
     pub smtp_secure: Option<bool>,
-    /// Certificates that count beside those of public authorities.
+    /// File of CA certificates to trust in addition to the public ones.
     pub smtp_ca_file: Option<String>,
-    /// How the relay is greeted.
+    /// Host name sent in the SMTP greeting.
     pub smtp_helo_name: Option<String>,
-    /// User name at the relay.
+    /// SMTP user name.
     pub smtp_user: Option<String>,
-    /// Password at the relay; set exactly where the user is.
+    /// SMTP password. Set if and only if the user name is.
     pub smtp_pass: Option<Secret>,
-    /// Codes that one address may be sent in an hour; 0: no limit.
+    /// Maximum number of codes per email address per hour. 0 means no limit.
     pub codes_per_address: u32,
-    /// Codes that one client address may ask for in an hour; 0: no limit.
+    /// Maximum number of code requests per client IP address per hour. 0 means no limit.
     pub codes_per_ip: u32,
 }
 
-/// What no single value can show.
+/// Checks constraints that involve several email settings.
 pub(super) fn check(mail: &MailSettings, problems: &mut Vec<Problem>) {
     if mail.provider == MailProvider::Smtp && mail.smtp_host.is_none() {
         problems.push(Problem::text(
-            "SMTP_HOST is not set: with EMAIL_PROVIDER \"smtp\" it must name the relay".into(),
+            "SMTP_HOST is not set: it is required when EMAIL_PROVIDER is \"smtp\"".into(),
         ));
     }
     if mail.smtp_user.is_some() != mail.smtp_pass.is_some() {
         problems.push(Problem::text(
-            "SMTP_USER and SMTP_PASS belong together: set both, or none of them".into(),
+            "SMTP_USER and SMTP_PASS go together: set both or neither".into(),
         ));
     }
 }

@@ -1,16 +1,16 @@
-//! Origins of web pages, as `CORS_ORIGIN` lists them.
+//! Parsing of the web origins in `CORS_ORIGIN`.
 
 use url::Url;
 
-/// An origin as browsers write it, however it is written here: they compare scheme, host and port (RFC 6454), so letter
-/// case, the scheme's own port and a slash at the end don't count, and a name in another script is written in its
-/// ASCII form. A wildcard is no origin: credentials are allowed, and browsers refuse both together.
+/// Normalises an origin to the form that browsers send. Origins are compared by scheme, host and port (RFC 6454), so
+/// case, a default port and a trailing slash are ignored, and internationalised names are converted to ASCII. Wildcards
+/// are rejected, because credentials are allowed and browsers do not accept both together.
 pub(crate) fn origin(text: &str) -> Option<String> {
     let url = Url::parse(text).ok()?;
     let bare = matches!(url.path(), "" | "/") && url.query().is_none() && url.fragment().is_none();
     let nobody = url.username().is_empty() && url.password().is_none();
     let host = url.host_str().filter(|host| !host.is_empty() && !host.contains('*'))?;
-    // Such a port is left out here: 443 of `https`.
+    // `Url::port` omits a default port, such as 443 for `https`.
     let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
     let origin = format!("{}://{}{port}", url.scheme(), host.to_ascii_lowercase());
     (bare && nobody).then_some(origin)

@@ -1,19 +1,19 @@
-//! Settings of the pages for browsers, and of the players that a node brings itself.
+//! Settings for the web pages and the built-in bots.
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-/// Everything about pages and bots.
+/// Web page and bot settings.
 #[derive(Clone, Debug, Default)]
 pub struct PageSettings {
-    /// Whether there is a page to play on.
+    /// Whether the play page is served.
     pub play: bool,
-    /// Whether there is a console for operators.
+    /// Whether the operator console is served.
     pub console: bool,
-    /// Where the console listens, if not beside everything else.
+    /// Separate socket address for the console. If `None`, it is served on the main port.
     pub console_bind: Option<SocketAddr>,
-    /// Players that this node brings.
+    /// Number of bots that this node runs.
     pub bots: usize,
-    /// How long somebody waits before one of them comes.
+    /// How long a player waits in the queue before a bot joins.
     pub bots_after: Duration,
 }

@@ -1,30 +1,30 @@
-//! Where peers are listened to, and what PEERS asks of other settings.
+//! The peer listen address, peer TLS, and the constraints that `PEERS` places on other settings.
 
 use std::net::SocketAddr;
 use std::path::Path;
 
 use super::{Mode, Problem, Settings};
 
-/// Distance from PORT to the port for peers.
+/// Offset from `PORT` to the default peer port.
 const PEER_PORT_DISTANCE: u16 = 10_000;
-/// Largest PORT that leaves room for it.
+/// Highest `PORT` for which the default peer port is valid.
 pub(super) const MAX_PORT_WITH_PEER: u16 = u16::MAX - PEER_PORT_DISTANCE;
 
-/// What somebody wants of TLS between nodes.
+/// TLS mode for connections between nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerTlsWish {
-    /// None; the network is trusted.
+    /// No TLS: the network is trusted.
     Off,
-    /// With each node that has it.
+    /// TLS with every node that supports it.
     Prefer,
-    /// Nothing without it.
+    /// TLS only.
     Require,
 }
 
 impl PeerTlsWish {
     pub(super) fn parse(text: &str) -> Option<Self> {
         match &*text.to_ascii_lowercase() {
-            // YAML makes `false` of an `off` without quotes.
+            // YAML parses an unquoted `off` as `false`.
             "off" | "false" => Some(Self::Off),
             "prefer" => Some(Self::Prefer),
             "require" => Some(Self::Require),
@@ -34,14 +34,14 @@ impl PeerTlsWish {
 }
 
 impl Settings {
-    /// The folder of the certificates and whether nothing goes without them; `None`: nodes speak plainly.
+    /// Returns the certificate directory and whether TLS is required, or `None` if peer connections use plaintext.
     pub fn peer_certificates(&self) -> Option<(&Path, bool)> {
         let wish = self.peer_tls.unwrap_or(PeerTlsWish::Require);
         let folder = self.peer_certs.as_deref().filter(|_| wish != PeerTlsWish::Off)?;
         Some((folder, wish == PeerTlsWish::Require))
     }
 
-    /// Whether what nodes say to each other leaves this machine unencrypted, and nobody has said that it may.
+    /// Returns whether peer traffic leaves this host unencrypted without an explicit `PEER_TLS=off`.
     pub fn peers_can_be_overheard(&self) -> bool {
         !self.peers.is_empty()
             && !self.peer_address().ip().is_loopback()
@@ -49,19 +49,20 @@ impl Settings {
             && self.peer_tls.is_none()
     }
 
-    /// Where this node listens for its peers.
+    /// Returns the socket address to listen on for peers.
     pub fn peer_address(&self) -> SocketAddr {
         let port = self.port.saturating_add(PEER_PORT_DISTANCE);
         self.peer_bind.unwrap_or_else(|| SocketAddr::new(self.bind_host, port))
     }
 
-    /// Whether others may join where no peers are listed.
+    /// Returns whether other nodes may join when no peers are listed.
     pub fn is_joinable(&self) -> bool {
         let has_port = self.peer_bind.is_some() || self.port <= MAX_PORT_WITH_PEER;
         self.mode == Mode::Run && self.cluster_enabled && has_port
     }
 
-    /// Where others reach this node, if PEERS does not say so; empty if nothing says so.
+    /// Returns the address at which peers reach this node if `PEERS` does not list it, or an empty string if it is
+    /// unknown.
     pub fn advertised_peer_address(&self) -> String {
         let bound = self.peer_address();
         match (bound.ip().is_unspecified(), self.instance_host.as_str()) {
@@ -72,13 +73,13 @@ impl Settings {
     }
 }
 
-/// What PEERS asks of the others.
+/// Checks the constraints that `PEERS` and `PEER_TLS` place on other settings.
 pub(super) fn check(settings: &Settings, problems: &mut Vec<Problem>) {
     if matches!(settings.peer_tls, Some(PeerTlsWish::Prefer | PeerTlsWish::Require))
         && settings.peer_certs.is_none()
     {
         problems.push(Problem::text(
-            "PEER_TLS is set: PEER_CERTS must be set, too; `serverv2 certs` makes certificates"
+            "PEER_TLS is set: PEER_CERTS must also be set; `serverv2 certs` creates certificates"
                 .into(),
         ));
     }
@@ -91,20 +92,20 @@ pub(super) fn check(settings: &Settings, problems: &mut Vec<Problem>) {
         }
     };
     must(settings.cluster_enabled, "CLUSTER_ENABLED must not be \"false\"");
-    must(settings.peers.contains_key(&settings.node_id), "it must list NODE_ID, this node, too");
+    must(settings.peers.contains_key(&settings.node_id), "it must also list this node's NODE_ID");
     let bound = settings.peer_bind.is_some() || (1..=MAX_PORT_WITH_PEER).contains(&settings.port);
-    must(bound, "PEER_BIND must be set where PORT is 0 or above 55535");
+    must(bound, "PEER_BIND must be set if PORT is 0 or above 55535");
     let peers_on_loopback = match settings.peer_bind {
         Some(bind) => bind.ip().is_loopback(),
         None => settings.bind_host.is_loopback(),
     };
-    // In `run`, this is asked of every cluster.
+    // In `run` mode this is already checked for every cluster.
     must(
         settings.mode == Mode::Run || settings.jwt_secret.is_some(),
         "JWT_SECRET must be set: all nodes must sign tokens with the same secret",
     );
     must(
         peers_on_loopback || settings.cluster_secret.is_some(),
-        "CLUSTER_SECRET must be set where peers are listened to off loopback",
+        "CLUSTER_SECRET must be set to listen for peers on a non-loopback address",
     );
 }

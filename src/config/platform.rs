@@ -1,11 +1,12 @@
-//! What Kubernetes and Docker put into the environment for services and linked containers.
+//! Handling of the service link variables that Kubernetes and Docker inject into the environment.
 //!
-//! A pod that runs beside a service called `redis` finds `REDIS_PORT=tcp://10.0.0.1:6379`. Nobody has asked for a
-//! Redis by that. Any setting whose name ends so can meet such a value.
+//! A pod in the same namespace as a service called `redis` gets `REDIS_PORT=tcp://10.0.0.1:6379`. That must not enable
+//! Redis. Any setting whose name ends in `_PORT` can receive such a value.
 
 const SCHEMES: [&str; 3] = ["tcp://", "udp://", "sctp://"];
 
-/// A value without the link in it: the link's port where somebody has named the host, too, and else nothing.
+/// Resolves a service link to its port if the matching `_HOST` setting is also set, and otherwise to `None`. Other
+/// values are returned unchanged.
 pub(super) fn without_link(
     name: &str,
     value: String,
@@ -19,13 +20,12 @@ pub(super) fn without_link(
         return Some(port.to_owned());
     }
     remarks.push(format!(
-        "{name} is ignored: it is an address that Kubernetes or Docker gives for a service of that name, and \
-         {host} is not set"
+        "{name} is ignored: it is a service link injected by Kubernetes or Docker, and {host} is not set"
     ));
     None
 }
 
-/// The port of `tcp://10.0.0.1:6379`.
+/// Returns the port of a service link such as `tcp://10.0.0.1:6379`.
 pub(super) fn port_of_link(text: &str) -> Option<&str> {
     let address = SCHEMES.iter().find_map(|scheme| text.trim().strip_prefix(scheme))?;
     let (host, port) = address.rsplit_once(':')?;

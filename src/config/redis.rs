@@ -1,75 +1,77 @@
-//! Settings of a Redis that other services share.
+//! Settings for a Redis that is shared with other services.
 
 use std::time::Duration;
 
 use super::{Problem, Secret};
 use crate::addresses::redis::{Address, Watched};
 
-/// Where it is and how it is used. Without a URL or a host there is none.
+/// Redis connection and usage settings. Redis is disabled unless a URL or a host is set.
 #[derive(Clone, Debug, Default)]
 pub struct RedisSettings {
-    /// Its address, by whichever settings it was given.
+    /// The address, from `REDIS_URL` or built from its components.
     pub address: Option<Address>,
-    /// The parts of one, under the names of the existing server.
+    /// Components of the address, under the Node server's setting names.
     pub(super) host: Option<String>,
     pub(super) port: u16,
     pub(super) user: Option<String>,
     pub(super) password: Option<Secret>,
     pub(super) db: u64,
     pub(super) tls: bool,
-    /// What Sentinels call the primary, and how they are spoken with.
+    /// The primary's name in Sentinel, and the Sentinel credentials.
     pub(super) sentinel_master: Option<String>,
     pub(super) sentinel_user: Option<String>,
     pub(super) sentinel_password: Option<Secret>,
-    /// What stands before all keys.
+    /// Prefix of all keys.
     pub key_prefix: String,
-    /// How long a call may take.
+    /// Timeout for a Redis command.
     pub timeout: Duration,
-    /// Whether another cluster's mirror is overwritten.
+    /// Whether to overwrite another cluster's mirror.
     pub mirror_takeover: bool,
-    /// How often all keys of the mirror are written again.
+    /// Interval at which all keys of the mirror are rewritten.
     pub mirror_sweep: Duration,
-    /// Whether logins are told with their tokens.
+    /// Whether published logins include their tokens.
     pub session_tokens: bool,
-    /// Shortest pause between two tries to connect.
+    /// Minimum delay between connection attempts.
     pub retry_delay: Duration,
-    /// Settings of the existing server that were given and mean nothing here.
+    /// Settings of the Node server that are accepted but have no effect.
     pub(super) retries_given: bool,
     pub(super) ready_check: bool,
     pub(super) lazy_connect: bool,
 }
 
 impl RedisSettings {
-    /// What was asked for and is not done, one sentence for each.
+    /// Returns a warning for each setting that is ignored.
     pub fn ignored(&self) -> impl Iterator<Item = &'static str> {
         [
             (
                 self.retries_given,
-                "REDIS_MAX_RETRIES is ignored: no call is repeated, since nothing waits for one; connecting is tried for ever",
+                "REDIS_MAX_RETRIES is ignored: commands are not retried, because nothing waits for them; \
+                 connecting is retried indefinitely",
             ),
             (
                 !self.ready_check,
-                "REDIS_ENABLE_READY_CHECK=false is ignored: a Redis that still loads its data is not taken to be there",
+                "REDIS_ENABLE_READY_CHECK=false is ignored: a Redis that is still loading its data is treated as \
+                 unavailable",
             ),
             (
                 self.lazy_connect,
-                "REDIS_LAZY_CONNECT=true is ignored: it is connected to at once, and nothing waits for it",
+                "REDIS_LAZY_CONNECT=true is ignored: the server connects immediately, in the background",
             ),
         ]
         .into_iter()
         .filter_map(|(is_ignored, text)| is_ignored.then_some(text))
     }
 
-    /// One address for what was given in parts.
+    /// Builds `address` from the component settings and the Sentinel settings.
     pub(super) fn unite(&mut self, problems: &mut Vec<Problem>) {
         match (&self.address, self.in_parts()) {
             (Some(_), Some(_)) => problems.push(Problem::text(
-                "REDIS_URL and REDIS_HOST are both set: set one of them".into(),
+                "REDIS_URL and REDIS_HOST are both set: set only one of them".into(),
             )),
             (None, Some(url)) => match Address::parse(url.reveal()) {
                 Ok(address) => self.address = Some(address),
                 Err(problem) => problems.push(Problem::text(format!(
-                    "REDIS_HOST and what belongs to it can't be used: {problem}"
+                    "REDIS_HOST and its related settings cannot be used: {problem}"
                 ))),
             },
             (_, None) => {}
@@ -81,13 +83,13 @@ impl RedisSettings {
                 self.address = Some(address.of_sentinels(Watched { name, user, password }));
             }
             None => problems.push(Problem::text(
-                "REDIS_SENTINEL_MASTER is set and REDIS_URL is not: it must name the Sentinels"
+                "REDIS_SENTINEL_MASTER is set and REDIS_URL is not: REDIS_URL must list the Sentinels"
                     .into(),
             )),
         }
     }
 
-    /// The address that the parts make, if there is a host.
+    /// Builds a URL from the component settings, if a host is set.
     fn in_parts(&self) -> Option<Secret> {
         let host = self.host.as_ref()?;
         let scheme = if self.tls { "rediss" } else { "redis" };
@@ -98,7 +100,7 @@ impl RedisSettings {
     }
 }
 
-/// Everything but letters and digits as percent and two digits.
+/// Percent-encodes everything except ASCII letters and digits.
 fn encoded(text: &str) -> String {
     let mut out = String::new();
     for byte in text.bytes() {

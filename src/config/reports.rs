@@ -1,20 +1,20 @@
-//! Settings of battle reports.
+//! Battle report settings.
 
 use std::time::Duration;
 
-/// Everything about battle reports.
+/// Battle report settings.
 #[derive(Clone, Debug, Default)]
 pub struct ReportSettings {
-    /// Whether battles get some, and their routes exist.
+    /// Whether reports are recorded and their routes are served.
     pub enabled: bool,
-    /// How long they are kept.
+    /// How long reports are retained.
     pub kept: Duration,
-    /// Age at which an open one whose battle does not run is closed.
+    /// Age at which an open report is closed if its battle is no longer running.
     pub open_at_most: Duration,
 }
 
 impl ReportSettings {
-    /// What the keeper goes by.
+    /// Returns the retention policy for reports.
     pub(crate) fn retention(&self) -> Retention {
         let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         Retention {
@@ -25,13 +25,13 @@ impl ReportSettings {
     }
 }
 
-/// How long things are kept, as the log counts time.
+/// Retention periods, in log time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Retention {
-    /// Whether battles get reports.
+    /// Whether reports are recorded.
     pub(crate) enabled: bool,
-    /// Of a report, from its battle's beginning, milliseconds.
+    /// Retention period of a report from the start of its battle, in milliseconds.
     pub(crate) reports_ms: u64,
-    /// Of an open report whose battle does not run, milliseconds.
+    /// Maximum age of an open report whose battle is no longer running, in milliseconds.
     pub(crate) open_ms: u64,
 }

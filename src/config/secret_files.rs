@@ -1,8 +1,8 @@
-//! Secrets that stand in files of their own, as Docker, Kubernetes and systemd hand them over.
+//! Secrets that are read from files, as Docker, Kubernetes and systemd provide them.
 //!
-//! For each secret setting `NAME` there is `NAME_FILE`: the path of a file that holds nothing but the value. What
-//! systemd puts into its folder of credentials is found by the setting's name, without any word about it. A value
-//! beats a file where the same source has both. Line ends at the end of a file don't belong to the secret.
+//! Each secret setting `NAME` has a variant `NAME_FILE`: the path of a file that contains only the value. A systemd
+//! credential is found by the setting's name, without any configuration. If one source has both a value and a file, the
+//! value wins. Trailing newlines in a file are not part of the secret.
 
 use std::path::Path;
 
@@ -12,19 +12,19 @@ use super::setting::Setting;
 use super::{Problem, typed};
 use crate::text;
 
-/// Largest file of one secret.
+/// Maximum size of a secret file.
 pub(crate) const SECRET_BYTES_MAX: u64 = 64 * 1024;
-/// Where systemd says that credentials are.
+/// Environment variable in which systemd passes the credentials directory.
 const CREDENTIALS: &str = "CREDENTIALS_DIRECTORY";
 
-/// How the file of a secret is named.
+/// The `_FILE` variant of a secret setting.
 #[derive(Clone, Copy, Debug)]
 pub struct SecretFile {
-    /// The setting.
+    /// Name of the secret setting.
     pub of: &'static str,
-    /// Name in the environment, and in lower case in the file of settings.
+    /// Name of the environment variable. In lower case, it is the key in the configuration file.
     pub name: &'static str,
-    /// The flag.
+    /// The command-line flag.
     pub flag: &'static str,
 }
 
@@ -32,7 +32,7 @@ const fn named(of: &'static str, name: &'static str, flag: &'static str) -> Secr
     SecretFile { of, name, flag }
 }
 
-/// One for each secret setting.
+/// The `_FILE` variants of all secret settings.
 pub const SECRET_FILES: &[SecretFile] = &[
     named("CLUSTER_SECRET", "CLUSTER_SECRET_FILE", "cluster-secret-file"),
     named("JWT_SECRET", "JWT_SECRET_FILE", "jwt-secret-file"),
@@ -55,19 +55,19 @@ pub const SECRET_FILES: &[SecretFile] = &[
 ];
 
 impl Setting {
-    /// How its file is named, if it is a secret.
+    /// Returns the setting's `_FILE` variant, if it is a secret.
     pub fn secret_file(&self) -> Option<&'static SecretFile> {
         SECRET_FILES.iter().find(|file| file.of == self.name)
     }
 }
 
-/// The secret in the file that a flag names.
+/// Reads the secret from the file given by a flag.
 pub(super) fn by_flag(setting: &Setting, sources: &Sources<'_>) -> Result<Found, Problem> {
     let named = setting.secret_file().and_then(|file| sources.flags.get(file.name));
     open(setting, named.map(String::as_str))
 }
 
-/// The secret in the file that the environment names, or that systemd has put where it is looked for.
+/// Reads the secret from the file given in the environment, or from a systemd credential.
 pub(super) fn by_environment(setting: &Setting, sources: &Sources<'_>) -> Result<Found, Problem> {
     let Some(file) = setting.secret_file() else { return Ok(None) };
     let named = (sources.env)(file.name);
@@ -85,13 +85,13 @@ pub(super) fn by_environment(setting: &Setting, sources: &Sources<'_>) -> Result
     read(setting, &path).map(|value| Some((value, Origin::Credential)))
 }
 
-/// The secret in the file that the file of settings names.
+/// Reads the secret from the file given in the configuration file.
 pub(super) fn by_file(setting: &Setting, file: &FileSettings) -> Result<Found, Problem> {
     let named = setting.secret_file().and_then(|it| file.get(it.name));
     open(setting, named)
 }
 
-/// Says which names of files count for nothing, since the value itself was given in the same place.
+/// Warns if `NAME_FILE` is ignored because `NAME` is also set in the environment.
 pub(super) fn remark(setting: &Setting, sources: &Sources<'_>, remarks: &mut Vec<String>) {
     let Some(file) = setting.secret_file() else { return };
     let has = |name: &str| {
@@ -99,11 +99,11 @@ pub(super) fn remark(setting: &Setting, sources: &Sources<'_>, remarks: &mut Vec
         value.is_some_and(|value| !typed::bare(&value.to_string_lossy()).is_empty())
     };
     if has(setting.name) && has(file.name) {
-        remarks.push(format!("{} is ignored: {} is set, too", file.name, setting.name));
+        remarks.push(format!("{} is ignored because {} is also set", file.name, setting.name));
     }
 }
 
-/// An empty name counts as none.
+/// Reads the secret from the given path, if any. An empty path is treated as unset.
 fn open(setting: &Setting, named: Option<&str>) -> Result<Found, Problem> {
     let named = named.map(typed::bare).filter(|path| !path.is_empty());
     let Some(path) = named else { return Ok(None) };
@@ -116,10 +116,10 @@ fn read(setting: &Setting, path: &Path) -> Result<String, Problem> {
         Problem::text(format!("{name} is \"{}\": {why}", path.display()))
     };
     let text = text::file::read(path, SECRET_BYTES_MAX)
-        .map_err(|why| refused(&format!("the file can't be read: {why}")))?;
+        .map_err(|why| refused(&format!("cannot read the file: {why}")))?;
     let value = text.trim_end_matches('\n');
     if value.trim().is_empty() {
-        return Err(refused("the file is empty: it must hold the secret, and nothing else"));
+        return Err(refused("the file is empty: it must contain the secret and nothing else"));
     }
     Ok(value.to_owned())
 }

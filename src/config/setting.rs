@@ -1,45 +1,45 @@
-//! What a setting is: its names, its default, what it may be, and how it gets its value.
+//! The definition of a setting: its names, default, allowed values and parser.
 
 use super::{Mode, Settings, typed};
 
-/// One setting: all that `--help`, the refusals and the parser say about it.
+/// The definition of one setting, used by `--help`, error messages and the parser.
 #[derive(Clone, Copy)]
 pub struct Setting {
-    /// Name in the environment, and in lower case in the file.
+    /// Name of the environment variable. In lower case, it is the key in the configuration file.
     pub name: &'static str,
-    /// The flag: the name in kebab case.
+    /// The command-line flag: the name in kebab case.
     pub flag: &'static str,
-    /// A one-letter flag, where the existing server has one.
+    /// Short flag, if the Node server has one.
     pub short: Option<char>,
-    /// Under which heading `--help` lists it.
+    /// Heading under which `--help` lists the setting.
     pub section: &'static str,
-    /// What it is for.
+    /// Description for `--help`.
     pub help: &'static str,
-    /// The value without any source.
+    /// The default value.
     pub default: Preset,
-    /// Whether its value may never be shown.
+    /// Whether the value must always be redacted.
     pub secret: bool,
     pub(super) kind: Kind,
 }
 
-/// A default.
+/// The default value of a setting.
 #[derive(Clone, Copy)]
 pub enum Preset {
-    /// There is none.
+    /// No default. The string describes what applies when the setting is unset.
     Unset(&'static str),
-    /// The same for all modes.
+    /// The same default in all modes.
     Always(&'static str),
-    /// One for `dev`, one for `run`.
+    /// Separate defaults for `dev` and `run`.
     ByMode {
-        /// For `dev`.
+        /// Default for `dev`.
         dev: &'static str,
-        /// For `run`.
+        /// Default for `run`.
         run: &'static str,
     },
 }
 
 impl Preset {
-    /// The default in this mode.
+    /// Returns the default in the given mode.
     pub fn of(self, mode: Mode) -> Option<&'static str> {
         match (self, mode) {
             (Self::Unset(_), _) => None,
@@ -50,7 +50,7 @@ impl Preset {
     }
 }
 
-/// How a text becomes a value: the range that is checked is the range that is printed.
+/// The type and parser of a setting. Validation and help text use the same range.
 #[derive(Clone, Copy)]
 pub(super) enum Kind {
     Number {
@@ -66,7 +66,7 @@ pub(super) enum Kind {
         allowed: &'static str,
         put: fn(&mut Settings, &str) -> Option<()>,
     },
-    /// Its quotes belong to it: what it opens was closed with them.
+    /// A secret. Quotes are not stripped, because existing data may have been signed with them as part of the secret.
     Secret {
         allowed: &'static str,
         put: fn(&mut Settings, &str) -> Option<()>,
@@ -77,26 +77,26 @@ pub(super) enum Kind {
     },
 }
 
-/// Why a text is no value of a setting.
+/// Error returned when a string is not a valid value for a setting.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct NotAllowed {
-    /// Which part of a list, if it is one part's fault.
+    /// The offending list item, if a single item is at fault.
     pub(super) part: Option<String>,
 }
 
 impl NotAllowed {
-    /// This part of a list is none, or one too many.
+    /// Creates an error for a list item that is invalid or exceeds the list's maximum length.
     pub(super) fn part(part: &str) -> Self {
         Self { part: Some(part.to_owned()) }
     }
 }
 
 impl Setting {
-    /// What may be given.
+    /// Describes the allowed values.
     pub fn allowed(&self) -> String {
         match self.kind {
             Kind::Number { unit, min, max, .. } => {
-                format!("a whole number from {min} to {max}{unit}")
+                format!("an integer from {min} to {max}{unit}")
             }
             Kind::Switch { .. } => "true or false".into(),
             Kind::Text { allowed, .. } | Kind::Secret { allowed, .. } => allowed.into(),
@@ -104,12 +104,12 @@ impl Setting {
         }
     }
 
-    /// Whether the flag may stand without a value.
+    /// Returns whether the flag can be given without a value.
     pub fn is_switch(&self) -> bool {
         matches!(self.kind, Kind::Switch { .. })
     }
 
-    /// The whole explanation that `--help` prints.
+    /// Returns the full text that `--help` prints for the setting.
     pub fn explain(&self, mode: Mode) -> String {
         let default = match self.default {
             Preset::Unset(meaning) => meaning,
@@ -123,12 +123,12 @@ impl Setting {
         self.name.to_ascii_lowercase()
     }
 
-    /// Whether an empty text is one of its values, like an empty list.
+    /// Returns whether an empty string is a valid value, as for an empty list.
     pub(super) fn may_be_empty(&self) -> bool {
         self.set(&mut Settings::blank(Mode::Run), "").is_ok()
     }
 
-    /// Puts a value in its place.
+    /// Parses `text` and stores the value in `settings`.
     pub(super) fn set(&self, settings: &mut Settings, text: &str) -> Result<(), NotAllowed> {
         let done = match self.kind {
             Kind::Number { min, max, put, .. } => {
@@ -149,7 +149,7 @@ impl Setting {
     }
 }
 
-/// A setting that is neither secret nor has a short flag.
+/// Defines a setting that is not secret and has no short flag.
 pub(super) const fn row(
     name: &'static str,
     flag: &'static str,
@@ -161,7 +161,7 @@ pub(super) const fn row(
     Setting { name, flag, short: None, section, help, default, secret: false, kind }
 }
 
-/// A whole number in a range.
+/// An integer within a range.
 pub(super) const fn number(
     unit: &'static str,
     min: u64,
@@ -171,7 +171,7 @@ pub(super) const fn number(
     Kind::Number { unit, min, max, put }
 }
 
-/// A text that has a meaning or not.
+/// A string that `put` validates and stores.
 pub(super) const fn text(
     allowed: &'static str,
     put: fn(&mut Settings, &str) -> Option<()>,
@@ -179,7 +179,7 @@ pub(super) const fn text(
     Kind::Text { allowed, put }
 }
 
-/// A text whose quotes belong to it.
+/// A secret string, whose quotes are not stripped.
 pub(super) const fn secret(
     allowed: &'static str,
     put: fn(&mut Settings, &str) -> Option<()>,
@@ -187,7 +187,7 @@ pub(super) const fn secret(
     Kind::Secret { allowed, put }
 }
 
-/// Several of what `allowed` says.
+/// A list of items as described by `allowed`.
 pub(super) const fn list(
     allowed: &'static str,
     put: fn(&mut Settings, &[&str]) -> Result<(), NotAllowed>,
@@ -195,7 +195,7 @@ pub(super) const fn list(
     Kind::List { allowed, put }
 }
 
-/// Tables one after the other; `N` is how many rows they have together.
+/// Concatenates tables. `N` is their total number of rows.
 pub(super) const fn joined<const N: usize>(tables: &[&[Setting]]) -> [Setting; N] {
     let mut all = [tables[0][0]; N];
     let (mut table, mut row, mut at) = (0, 0, 0);

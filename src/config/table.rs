@@ -1,5 +1,5 @@
-//! The table of all settings. To add one: a field in [`Settings`], a row here or in `table/services.rs`, and
-//! the ends of its range in `tests/ranges.rs` if it is no number.
+//! The table of all settings. To add a setting, add a field to [`Settings`] and a row here or in `table/services.rs`.
+//! Unless it is a number, also add its boundary values to `tests/ranges.rs`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -19,146 +19,150 @@ const CLUSTER: &str = "Node and cluster";
 const RAFT: &str = "Raft";
 const GAME: &str = "Game";
 const REPORTS: &str = "Battle reports";
-const AUTH: &str = "Tokens and rates";
+const AUTH: &str = "Tokens and rate limits";
 const PAGES: &str = "Pages and bots";
 const LOG: &str = "Log";
 
 const MS: &str = " (milliseconds)";
 const SECONDS: &str = " (seconds)";
 const BYTES: &str = " (bytes)";
-const PER_MINUTE: &str = " (in 60 s; 0 is no limit)";
-const EVENTS: &str = "1 to 64 names that are none of the game's events";
-const LIFETIME: &str = "a number with s, m, h, d, w or y, or of milliseconds; 1s to 100y";
+const PER_MINUTE: &str = " (per 60 s; 0 means no limit)";
+const EVENTS: &str = "1 to 64 event names that the game does not use";
+const LIFETIME: &str = "a number with the unit s, m, h, d, w or y, or a number of milliseconds; 1s to 100y";
 
 const PARTS: [&[Setting]; 2] = [OWN, services::ROWS];
 
 /// All settings, in the order in which `--help` lists them.
 pub static SETTINGS: &[Setting] = &joined::<{ OWN.len() + services::ROWS.len() }>(&PARTS);
 
-/// What the server needs by itself.
+/// Settings of the server itself, as opposed to external services.
 #[rustfmt::skip]
 const OWN: &[Setting] = &[
     Setting {
         short: Some('p'),
         ..row("PORT", "port", HTTP, Always("8102"),
-            number("; 0 takes any free one", 0, 65_535, |s, n| s.port = n as u16),
-            "Port of the REST API and of Socket.IO.")
+            number("; 0 picks a free port", 0, 65_535, |s, n| s.port = n as u16),
+            "Port for the REST API and Socket.IO.")
     },
     row("BIND_HOST", "bind-host", HTTP, ByMode { dev: "127.0.0.1", run: "0.0.0.0" },
         text("an IP address", |s, v| v.parse().ok().map(|v| s.bind_host = v)),
-        "Address to listen on. `dev` takes loopback addresses only."),
+        "IP address to listen on. `dev` accepts only loopback addresses."),
     row("CORS_ORIGIN", "cors-origin", HTTP, Always("http://localhost:3000,http://localhost:5173"),
         list("origins like https://game.example (no path, no wildcard)",
             |s, v| origins(v).map(|v| s.cors_origins = v)),
-        "Web pages from these origins may call the server."),
+        "Origins from which web pages may call the server (CORS)."),
     row("TLS_CERTS", "tls-certs", HTTP, Unset("none"),
-        text("the path of a folder", |s, v| {
+        text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.tls_certs = Some(PathBuf::from(v)))
         }),
-        "Folder with fullchain.pem and privkey.pem, as certbot makes them, or tls.crt and tls.key: with it PORT speaks TLS. New \
-         files count without a restart. Needless behind a proxy that does it."),
+        "Directory with fullchain.pem and privkey.pem, as created by certbot, or tls.crt and tls.key. Enables TLS \
+         on PORT. Changed files are reloaded without a restart. Not needed behind a proxy that terminates TLS."),
     row("CONNECTIONS_MAX", "connections-max", HTTP,
-        Unset("20000, or 256 less than the hard limit of open files where that is fewer"),
+        Unset("20000, or the hard limit on open files minus 256 if that is lower"),
         number("", 1, 1_000_000, |s, n| s.connections_max = Some(n as usize)),
-        "Connections served at once. One more is closed as soon as it is accepted. Each needs an open \
-         file: the limit is raised to the hard one at start, which must be this and 256 more."),
+        "Maximum number of concurrent connections. Further connections are closed as soon as they are accepted. \
+         Each needs a file descriptor: at startup the limit on open files is raised to the hard limit, which must \
+         be at least this value plus 256."),
     row("CONNECTIONS_PER_ADDRESS", "connections-per-address", HTTP, Always("0"),
         number("", 0, 1_000_000, |s, n| s.connections_per_address = n as usize),
-        "Of them, how many may come from one address (IPv6: one /64). 0: no limit. Those of TRUST_PROXY don't count."),
+        "Maximum number of connections from one IP address (IPv6: one /64). 0 means no limit. Addresses in \
+         TRUST_PROXY are exempt."),
     row("HTTP_IDLE_TIMEOUT", "http-idle-timeout", HTTP,
-        Unset("75, and 920 where requests tell of a proxy, as by X-Forwarded-For or Via"),
+        Unset("75, or 920 if requests have a proxy header such as X-Forwarded-For or Via"),
         number(SECONDS, 1, 86_400, |s, n| s.http_idle_timeout = Some(Duration::from_secs(n))),
-        "A connection without a request is closed after so long. It must be longer than a balancer keeps its idle \
-         connections: one that is closed while a request is on its way to it costs that request."),
+        "Time after which an idle connection is closed. Must be longer than the load balancer's idle timeout: \
+         closing a connection while a request is in transit makes that request fail."),
     row("BODY_BYTES_MAX", "body-bytes-max", HTTP, Always("10485760"),
         number(BYTES, 1_024, 104_857_600, |s, n| s.body_bytes_max = n as usize),
-        "Largest request body; a larger one is answered with 413."),
+        "Maximum request body size. Larger requests are rejected with 413."),
     row("SOCKET_PAYLOAD_BYTES_MAX", "socket-payload-bytes-max", HTTP, Always("4000000"),
         number(BYTES, 1_024, 100_000_000, |s, n| s.socket_payload_bytes_max = n as usize),
-        "Largest Socket.IO message; a larger one cuts the connection."),
+        "Maximum Socket.IO message size. A larger message closes the connection."),
     row("SOCKET_EVENTS_PER_SECOND", "socket-events-per-second", HTTP, Always("20"),
         number("", 1, 10_000, |s, n| s.socket_events_per_second = n as u32),
-        "Events that one socket may send per second in the long run."),
+        "Sustained number of events per second that one socket may send."),
     row("SOCKET_EVENTS_BURST", "socket-events-burst", HTTP, Always("60"),
         number("", 1, 10_000, |s, n| s.socket_events_burst = n as u32),
-        "Events that one socket may send at once."),
+        "Number of events that one socket may send in a burst."),
     row("SOCKET_OVERRUNS_MAX", "socket-overruns-max", HTTP, Always("3"),
         number("", 1, 1_000, |s, n| s.socket_overruns_max = n as u32),
-        "A socket that sends too many events this often is cut."),
+        "Number of rate limit violations after which a socket is disconnected."),
     row("PLAYER_EVENTS_PER_SECOND", "player-events-per-second", HTTP, Always("60"),
         number("", 0, 100_000, |s, n| s.player_events_per_second = n as u32),
-        "Events and requests that one player may send per second in the long run, by all his sockets and by REST. 0: no limit. \
-         Unless it is set, it is at least what three sockets may send."),
+        "Sustained number of events and requests per second that one player may send, across all their sockets \
+         and REST. 0 means no limit. If not set, it is at least three times the limit for one socket."),
     row("ADDRESS_EVENTS_PER_SECOND", "address-events-per-second", HTTP, Always("0"),
         number("", 0, 1_000_000, |s, n| s.address_events_per_second = n as u32),
-        "The same for all that comes from one address (IPv6: one /64). 0: no limit. Many players can share an address, as \
-         behind a proxy that TRUST_PROXY doesn't name."),
+        "Sustained number of events and requests per second from one IP address (IPv6: one /64). 0 means no \
+         limit. Many players can share an address, for example behind a proxy that is not in TRUST_PROXY."),
     row("EVENT_LIMITS", "event-limits", HTTP, Unset("none"),
-        list("events of clients, each once and with a number from 1 to 10000, like createPrivateRoom=1", |s, v| {
+        list("distinct client events, each with a number from 1 to 10000, like createPrivateRoom=1", |s, v| {
             event_limits(v).map(|v| s.event_limits = v)
         }),
-        "How often one player may send each of these events per second in the long run, by all his sockets."),
+        "Sustained number of times per second that one player may send each of these events, across all their sockets."),
 
     row("NODE_ID", "node-id", CLUSTER, Always("1"),
         number("", 1, u32::MAX as u64, |s, n| s.node_id = n),
-        "Number of this node. It belongs to one data folder for ever."),
+        "Id of this node. It is permanently tied to one data directory."),
     row("DATA_DIR", "data-dir", CLUSTER, ByMode { dev: "./data/single", run: "./data" },
-        text("the path of a folder", |s, v| {
+        text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.data_dir = PathBuf::from(v))
         }),
-        "Folder of this node's log and snapshots; made if it is missing."),
+        "Directory for this node's Raft log and snapshots. Created if it does not exist."),
     row("CLUSTER_ENABLED", "cluster-enabled", CLUSTER, Always("true"),
         Kind::Switch { put: |s, v| s.cluster_enabled = v },
-        "Whether this node is a cluster, if only of one, that needs its secrets, or stands alone."),
+        "Whether to run in cluster mode, which requires the cluster's secrets even with a single node. If false, \
+         the node is standalone."),
     row("CLUSTER_NAME", "cluster-name", CLUSTER, Always("serverv2"),
-        text("1 to 64 characters out of a-z A-Z 0-9 . _ -", |s, v| {
+        text("1 to 64 characters from a-z A-Z 0-9 . _ -", |s, v| {
             is_label(v).then(|| s.cluster_name = v.to_owned())
         }),
-        "Tells clusters apart that share a network."),
+        "Name that distinguishes clusters on the same network."),
     Setting {
         secret: true,
         ..row("CLUSTER_SECRET", "cluster-secret", CLUSTER, Unset("none"),
             secret("16 or more characters", |s, v| {
                 (v.chars().count() >= 16).then(|| s.cluster_secret = Some(Secret::new(v)))
             }),
-            "What nodes prove to each other. Needed in cluster mode when BIND_HOST is no loopback \
-             address. Better given in the environment or the file than as a flag.")
+            "Shared secret with which nodes authenticate each other. Required in cluster mode unless BIND_HOST is \
+             a loopback address. Prefer the environment or the configuration file to the flag.")
     },
-    row("PEERS", "peers", CLUSTER, Unset("none: a cluster of one"),
-        list("1 to 7 nodes as 1=host:port,2=host:port,... with different ids", |s, v| {
+    row("PEERS", "peers", CLUSTER, Unset("none: a single-node cluster"),
+        list("1 to 7 nodes as 1=host:port,2=host:port,... with distinct ids", |s, v| {
             peers(v).map(|v| s.peers = v)
         }),
-        "The nodes that form the cluster, this one included, and where they reach each other. All of \
-         them must be given the same ids; the cluster forms once all are up. A node that joins later lists \
-         itself and some members. Without it, `run` is a cluster of one that others may join."),
+        "The nodes that form the cluster, including this one, with their peer addresses. All nodes must list the \
+         same ids; the cluster forms once all are up. A node that joins later lists itself and some existing \
+         members. If not set, `run` starts a single-node cluster that other nodes may join."),
     row("PEER_BIND", "peer-bind", CLUSTER, Unset("BIND_HOST, PORT + 10000"),
         text("an IP address and a port, like 0.0.0.0:18102", |s, v| {
             v.parse().ok().map(|v| s.peer_bind = Some(v))
         }),
-        "Where this node listens for its peers: with PEERS, and in `run` for nodes that may join."),
+        "Address to listen on for peers. Used with PEERS, and in `run` for nodes that join."),
     row("PEER_CERTS", "peer-certs", CLUSTER, Unset("none"),
-        text("the path of a folder", |s, v| {
+        text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.peer_certs = Some(PathBuf::from(v)))
         }),
-        "Folder with ca.crt, tls.crt and tls.key, as `serverv2 certs` makes them: with it nodes speak to each other by \
-         TLS. New files count without a restart."),
-    row("PEER_TLS", "peer-tls", CLUSTER, Unset("require with PEER_CERTS, else off"),
+        "Directory with ca.crt, tls.crt and tls.key, as created by `serverv2 certs`. Enables TLS between nodes. \
+         Changed files are reloaded without a restart."),
+    row("PEER_TLS", "peer-tls", CLUSTER, Unset("require if PEER_CERTS is set, otherwise off"),
         text("off, prefer or require", |s, v| PeerTlsWish::parse(v).map(|v| s.peer_tls = Some(v))),
-        "`prefer` speaks plainly with nodes that have no certificates: for the time in which a running cluster gets them. \
-         `off` says that the network between the nodes is trusted."),
+        "TLS mode between nodes. `prefer` uses plaintext with nodes that have no certificates, for rolling out \
+         TLS in a running cluster. `off` declares the network between the nodes to be trusted."),
     row("NODE_GONE_AFTER_MS", "node-gone-after-ms", CLUSTER, Always("3000"),
         number(" milliseconds", 1_500, 600_000, |s, n| s.node_gone_after = Duration::from_millis(n)),
-        "Silence after which the leader counts a node out; its players have their grace then. A node that hears \
-         nobody is sure of itself for up to a second."),
+        "Time without contact after which the leader marks a node dead and the grace period of its players \
+         starts. An isolated node keeps accepting tokens for up to 1 s."),
     row("DRAIN_NOTICE", "drain-notice", CLUSTER, ByMode { dev: "0", run: "2" },
         number(SECONDS, 0, 60, |s, n| s.drain_notice = Duration::from_secs(n)),
-        "When a node of several is asked to stop, it says at /ready that it is draining, and goes on \
-         for so long: for balancers to notice."),
+        "Time for which a stopping node of a multi-node cluster keeps serving while /ready reports that it is \
+         draining, so that load balancers notice."),
     row("DRAIN_PERIOD", "drain-period", CLUSTER, ByMode { dev: "0", run: "3" },
         number(SECONDS, 0, 60, |s, n| s.drain_period = Duration::from_secs(n)),
-        "Then it cuts its clients one after the other over so long, and they come back to other nodes."),
+        "Period after DRAIN_NOTICE over which the node gradually disconnects its clients, which then reconnect to \
+         other nodes."),
     row("CLUSTER_INSTANCE_ID", "cluster-instance-id", CLUSTER, Unset("node-<NODE_ID>"),
-        text("1 to 64 characters out of a-z A-Z 0-9 . _ -", |s, v| {
+        text("1 to 64 characters from a-z A-Z 0-9 . _ -", |s, v| {
             is_label(v).then(|| s.instance_id = v.to_owned())
         }),
         "Name of this node in /health and /cluster/status."),
@@ -167,42 +171,42 @@ const OWN: &[Setting] = &[
             ((1..=255).contains(&v.len()) && v.bytes().all(|b| b.is_ascii_graphic()))
                 .then(|| s.instance_host = v.to_owned())
         }),
-        "Host name of this node in /health and for clients that ask /api/v1/cluster/assign, and for peers where \
-         neither PEERS nor PEER_BIND tells an address of it."),
-    row("AGENT_BIND", "agent-bind", CLUSTER, Unset("none: nobody listens"),
+        "Host name of this node in /health and /api/v1/cluster/assign. Also advertised to peers if neither PEERS \
+         nor PEER_BIND gives the node's address."),
+    row("AGENT_BIND", "agent-bind", CLUSTER, Unset("none: disabled"),
         text("an IP address and a port, like 0.0.0.0:9102", |s, v| {
             v.parse().ok().map(|v| s.agent_bind = Some(v))
         }),
-        "Where HAProxy's agent checks are answered: how much this node takes, and whether it is about to go. \
-         Whoever connects is told, and nothing is read."),
+        "Address to listen on for HAProxy agent checks, which report this node's weight and whether it is \
+         draining. Any client that connects receives the status; no input is read."),
     row("ANNOUNCE_EVENTS", "announce-events", CLUSTER, Always("announcement"),
         list(EVENTS, |s, v| events(v).map(|v| s.announce.events = v)),
-        "Events that admins may announce to sockets of all nodes."),
+        "Events that admins may announce to the sockets of all nodes."),
     Setting {
         secret: true,
         ..row("JWT_SECRET", "jwt-secret", CLUSTER, Unset("none"),
-            secret("a text that is not empty", |s, v| {
+            secret("a non-empty string", |s, v| {
                 (!v.is_empty()).then(|| s.jwt_secret = Some(Secret::new(v)))
             }),
-            "Key of the tokens; the same on all nodes. Needed by `run` in cluster mode. A node that \
-             stands alone without it makes one and keeps it in DATA_DIR. Better given in the environment \
-             or the file than as a flag.")
+            "Key for signing tokens; must be the same on all nodes. Required by `run` in cluster mode. If not \
+             set, a standalone node generates one and stores it in DATA_DIR. Prefer the environment or the \
+             configuration file to the flag.")
     },
 
     Setting {
         secret: true,
         ..row("JWT_SECRET_PREVIOUS", "jwt-secret-previous", AUTH, Unset("none"),
-            secret("a text that is not empty", |s, v| {
+            secret("a non-empty string", |s, v| {
                 (!v.is_empty()).then(|| s.auth.previous_secret = Some(Secret::new(v)))
             }),
-            "A key whose tokens are accepted too, but no longer given: for exchanging JWT_SECRET.")
+            "Previous key, for rotating JWT_SECRET. Its tokens are still accepted but no longer issued.")
     },
     row("JWT_EXPIRES_IN", "jwt-expires-in", AUTH, Always("180d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.auth.access_lifetime = v)),
-        "How long an access token is valid."),
+        "Lifetime of an access token."),
     row("REFRESH_TOKEN_EXPIRES_IN", "refresh-token-expires-in", AUTH, Always("365d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.auth.refresh_lifetime = v)),
-        "How long a refresh token is valid."),
+        "Lifetime of a refresh token."),
     row("GUEST_AUTH", "guest-auth", AUTH, Always("open"),
         text("open or token", |s, v| {
             s.auth.guests_need_tokens = match &*v.to_ascii_lowercase() {
@@ -212,105 +216,105 @@ const OWN: &[Setting] = &[
             };
             Some(())
         }),
-        "Whether a guest's id is enough to act as him, as at the existing server, or he is given tokens \
-         and needs them. An opponent is told the id."),
+        "Guest authentication. With `open`, a guest's id is enough to act as that guest, as on the Node server. \
+         With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id."),
     row("ADMIN_EMAILS", "admin-emails", AUTH, Unset("nobody"),
-        list("e-mail addresses", |s, v| {
+        list("email addresses", |s, v| {
             emails(v).map(|v| s.auth.admin_emails = v)
         }),
-        "Players with one of these bound addresses are admins."),
+        "Players who have linked one of these email addresses are admins."),
     row("RATE_LIMIT_AUTH", "rate-limit-auth", AUTH, ByMode { dev: "0", run: "50" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_auth = n as u32),
-        "Requests that one client may send to /api/v1/auth."),
+        "Rate limit per client for /api/v1/auth."),
     row("RATE_LIMIT_EMAIL", "rate-limit-email", AUTH, ByMode { dev: "0", run: "20" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_email = n as u32),
-        "Requests that one client may send to /api/v1/email."),
+        "Rate limit per client for /api/v1/email."),
     row("RATE_LIMIT_ASSIGN", "rate-limit-assign", AUTH, ByMode { dev: "0", run: "60" },
         number(PER_MINUTE, 0, 1_000_000, |s, n| s.auth.rate_assign = n as u32),
-        "Requests that one client may send to /api/v1/cluster/assign."),
+        "Rate limit per client for /api/v1/cluster/assign."),
     row("TRUST_PROXY", "trust-proxy", AUTH, Unset("none"),
-        list("addresses and networks like 10.0.0.0/8", |s, v| {
+        list("IP addresses and networks like 10.0.0.0/8", |s, v| {
             networks(v).map(|v| s.auth.trusted_proxies = v)
         }),
-        "Proxies whose word counts on which client it is (X-Forwarded-For, Forwarded, X-Real-IP, or the PROXY protocol). \
-         Others are taken for the client."),
+        "Proxies that are trusted to report the client's IP address (X-Forwarded-For, Forwarded, X-Real-IP, or \
+         the PROXY protocol). Any other remote address is treated as the client."),
 
     row("RAFT_HEARTBEAT_MS", "raft-heartbeat-ms", RAFT, Always("60"),
         number(MS, 5, 10_000, |s, n| s.raft_heartbeat = Duration::from_millis(n)),
-        "Pause between two heartbeats of the leader; at most half of RAFT_ELECTION_MIN_MS."),
+        "Interval between the leader's heartbeats. At most half of RAFT_ELECTION_MIN_MS."),
     row("RAFT_ELECTION_MIN_MS", "raft-election-min-ms", RAFT, Always("200"),
         number(MS, 10, 60_000, |s, n| s.raft_election_min = Duration::from_millis(n)),
-        "Shortest silence after which a node stands for election. Between far nodes it is longer by itself."),
+        "Minimum election timeout. It is extended automatically when latency between the nodes is high."),
     row("RAFT_ELECTION_MAX_MS", "raft-election-max-ms", RAFT, Always("400"),
         number(MS, 11, 120_000, |s, n| s.raft_election_max = Duration::from_millis(n)),
-        "Longest silence after which a node stands for election. Above 450, a leader that hangs \
-         costs more than a second; one whose process died is succeeded at once."),
+        "Maximum election timeout. Above 450, failover from a stalled leader takes more than a second. A leader \
+         whose process has died is replaced immediately."),
     row("RAFT_SNAPSHOT_ENTRIES", "raft-snapshot-entries", RAFT, Always("50000"),
         number("", 100, 10_000_000, |s, n| s.raft_snapshot_entries = n),
-        "Log entries after which a snapshot is made."),
+        "Number of Raft log entries between snapshots."),
     row("RAFT_KEEP_ENTRIES", "raft-keep-entries", RAFT, Always("100000"),
         number("", 100, 100_000_000, |s, n| s.raft_keep_entries = n),
-        "Log entries kept behind a snapshot, for nodes that lag."),
+        "Number of Raft log entries retained before the latest snapshot, for lagging nodes."),
     row("WAITING_PROPOSALS_MAX", "waiting-proposals-max", RAFT, Always("4096"),
         number("", 16, 16_384, |s, n| s.proposals_waiting_max = n as usize),
-        "Requests of this node that may wait for commit at once. One more is refused as busy."),
+        "Maximum number of this node's requests waiting to be committed. Further requests are rejected as busy."),
 
-    row("PACKS_DIR", "packs-dir", GAME, Unset("the built-in starter pack alone"),
-        text("the path of a folder", |s, v| {
+    row("PACKS_DIR", "packs-dir", GAME, Unset("only the built-in starter pack"),
+        text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.packs_dir = Some(PathBuf::from(v)))
         }),
-        "Folder of packs: each a folder with a pack.json."),
+        "Directory of packs. Each pack is a subdirectory with a pack.json."),
     row("ARCADIA_PACKS_DIR", "arcadia-packs-dir", GAME, Unset("none"),
-        text("the path of a folder", |s, v| {
+        text("a directory path", |s, v| {
             (!v.is_empty()).then(|| s.arcadia_packs_dir = Some(PathBuf::from(v)))
         }),
-        "The existing server's name for PACKS_DIR, used where that is not set."),
+        "The Node server's name for PACKS_DIR. Used if PACKS_DIR is not set."),
     row("TURN_TIME_LIMIT", "turn-time-limit", GAME, Always("30"),
         number(SECONDS, 1, 3_600, |s, n| s.turn_time_limit = Duration::from_secs(n)),
-        "Time for the choices of one turn; then the first legal one is made."),
+        "Time limit for the choices of one turn. When it expires, the first legal choice is made."),
     row("TOTAL_TIME_LIMIT", "total-time-limit", GAME, Always("1500"),
         number(SECONDS, 1, 14_400, |s, n| s.total_time_limit = Duration::from_secs(n)),
-        "Time of one player for all choices of a battle; then the battle is lost."),
+        "Time limit for all choices of one player in a battle. When it expires, the player loses."),
     row("DISCONNECT_GRACE_PERIOD_TTL", "disconnect-grace-period-ttl", GAME, Always("60"),
         number(SECONDS, 0, 3_600, |s, n| s.disconnect_grace = Duration::from_secs(n)),
-        "Time to come back to a battle after a lost connection. 0 loses it at once."),
+        "Grace period for reconnecting to a battle. With 0, a disconnected player loses immediately."),
     row("PUBLIC_BATTLES", "public-battles", GAME, Always("true"),
         Kind::Switch { put: |s, v| s.public_battles = v },
-        "Whether anybody may watch battles of matched players. Of each player he sees what the opponent may see."),
+        "Whether anyone may spectate matchmade battles. Spectators see of each player only what the opponent may see."),
     row("SPECTATOR_DELAY", "spectator-delay", GAME, Always("0"),
         number(SECONDS, 0, 600, |s, n| s.spectator_delay = Duration::from_secs(n)),
-        "How much later than the players spectators see such a battle."),
+        "How far spectators of a public battle lag behind the players."),
 
     row("ENABLE_BATTLE_REPORTS", "enable-battle-reports", REPORTS, Always("true"),
         Kind::Switch { put: |s, v| s.reports.enabled = v },
-        "Whether battles are reported and players' statistics kept, and /api/v1/battles, /players and \
-         /statistics are served. The same on all nodes; the leader's word counts."),
+        "Whether battle reports and player statistics are recorded, and /api/v1/battles, /players and /statistics \
+         are served. Use the same value on all nodes; the leader's value decides."),
     row("BATTLE_REPORT_RETENTION", "battle-report-retention", REPORTS, Always("7d"),
         text(LIFETIME, |s, v| Lifetime::parse(v).map(|v| s.reports.kept = Duration::from_millis(v.ms))),
-        "How long a battle's report is kept, from its beginning. Statistics of players stay."),
+        "How long a battle report is retained, from the start of the battle. Player statistics are kept."),
     row("BATTLE_ABANDONED_AFTER", "battle-abandoned-after", REPORTS, Always("24h"),
         text(LIFETIME, |s, v| {
             Lifetime::parse(v).map(|v| s.reports.open_at_most = Duration::from_millis(v.ms))
         }),
-        "Age at which an open report whose battle does not run any more is closed as abandoned."),
+        "Age at which an open report is closed as abandoned if its battle is no longer running."),
 
     row("PLAY_PAGE", "play-page", PAGES, ByMode { dev: "true", run: "false" },
         Kind::Switch { put: |s, v| s.pages.play = v },
-        "Whether /play/ is served: a page on which anybody can play as a guest."),
+        "Whether to serve /play/, a page on which anyone can play as a guest."),
     row("CONSOLE", "console", PAGES, Always("true"),
         Kind::Switch { put: |s, v| s.pages.console = v },
-        "Whether /console/ is served: a page for operators, who get in by `serverv2 console` or as admins."),
-    row("CONSOLE_BIND", "console-bind", PAGES, Unset("none: it is served beside everything else, on PORT"),
+        "Whether to serve /console/, a page for operators, who sign in with `serverv2 console` or as admins."),
+    row("CONSOLE_BIND", "console-bind", PAGES, Unset("none: the console is served on PORT"),
         text("an IP address and a port, like 127.0.0.1:9103", |s, v| {
             v.parse().ok().map(|v| s.pages.console_bind = Some(v))
         }),
-        "Where the console listens instead, for instance in a network that players can't reach."),
+        "Separate address for the console, for example on a network that players cannot reach."),
     row("BOTS", "bots", PAGES, Always("0"),
         number("", 0, 100, |s, n| s.pages.bots = n as usize),
-        "Players that this node brings itself: one comes to whoever has waited alone for BOTS_AFTER."),
+        "Number of bots that this node runs. A bot joins a player who has waited alone for BOTS_AFTER."),
     row("BOTS_AFTER", "bots-after", PAGES, Always("5"),
         number(SECONDS, 0, 3_600, |s, n| s.pages.bots_after = Duration::from_secs(n)),
-        "How long somebody waits in the queue before a bot comes."),
+        "How long a player waits in the queue before a bot joins."),
 
     row("LOG_FORMAT", "log-format", LOG, ByMode { dev: "pretty", run: "json" },
         text("pretty or json", |s, v| {
@@ -321,12 +325,12 @@ const OWN: &[Setting] = &[
             };
             Some(())
         }),
-        "How log lines look. They go to standard error."),
+        "Format of log lines, which are written to standard error."),
     row("LOG_LEVEL", "log-level", LOG, Always("info"),
         text("off, error, warn, info, debug, trace, or directives like info,serverv2_raft=debug",
             |s, v| {
                 let v = parts(v).join(",").to_ascii_lowercase();
                 is_filter(&v).then(|| s.log_level = v)
             }),
-        "Which log lines are written."),
+        "Log level or filter directives."),
 ];
