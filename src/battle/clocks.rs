@@ -1,50 +1,49 @@
-//! Both players' clocks and the animations that stop them (contract 5.8), in log time.
+//! Both players' clocks and the animations that pause them (contract 5.8), in log time.
 //!
-//! Nothing here waits: [`Clocks::settle`] brings the clocks forward to a moment, and
-//! [`Clocks::wake_at`] says when the battle must be looked at again. Time is reckoned exactly however
-//! late that look comes: an animation ends when it had to, not when somebody noticed.
+//! The clocks are passive: [`Clocks::settle`] advances them to a given time, and [`Clocks::wake_at`] returns when the
+//! battle next needs a tick. The accounting is exact even if that tick is late: an animation ends at its deadline, not
+//! when the deadline is noticed.
 //!
-//! Animations are a client's claim, so what they can stop is bounded: few at a time, a number per
-//! turn and player, and a sum of stopped time per turn. Beyond that, no further one is begun.
+//! Animations are reported by untrusted clients, so they are limited in three ways: the number running at once, the
+//! number per turn and player, and the total paused time per turn. No animation starts once a limit is reached.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{Clocks as Limits, LogTime, NanoId, PlayerId, Seat, WallTime};
 
 use super::engine::{ClockSnapshot, PauseReason, TimerConfig, TimerPhase};
 
-/// Animations at a time; another is not begun.
+/// Maximum number of concurrent animations.
 pub(crate) const ANIMATIONS_MAX: usize = 8;
-/// Animations that one player's client begins between two resets for a turn, whoever owns them by its
-/// word; another is not begun.
+/// Maximum number of animations that one player's client may start per turn, regardless of the owner it reports.
 pub(crate) const ANIMATIONS_PER_TURN_MAX: u32 = 64;
-/// How long clocks may stand still between two resets for a turn, milliseconds.
+/// Maximum time for which animations may pause the clocks per turn, in milliseconds.
 pub(crate) const PAUSE_PER_TURN_MAX_MS: u64 = 60_000;
-/// What an animation may take beyond what its client expects, milliseconds.
+/// Time that an animation may take beyond its expected duration, in milliseconds.
 const ANIMATION_GRACE_MS: u64 = 1_000;
-/// Stands for "no limit" (a limit of 0 in the settings); the largest number JavaScript keeps exactly.
+/// Represents "no limit" (a limit of 0 in the settings). Equal to JavaScript's `Number.MAX_SAFE_INTEGER`.
 const UNLIMITED_MS: i64 = 9_007_199_254_740_991;
-/// By how much a clock may differ from what its client shows, seconds: nobody sees less than that.
+/// Allowed difference between a clock and the client's display, in seconds. Smaller differences are imperceptible.
 const UNSEEN_S: f64 = 0.1;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(in crate::battle) struct Clocks {
     limits: Limits,
-    /// The moment for which everything below is right.
+    /// Time to which the fields below have been advanced.
     settled: LogTime,
     seats: [SeatClock; 2],
     animations: Vec<Animation>,
-    /// Whose clocks are set anew and run when the last animation has ended.
+    /// Seats whose turn clocks are reset and started when the last animation ends.
     deferred: [bool; 2],
-    /// Animations begun since the last reset for a turn.
+    /// Number of animations that each seat has started this turn.
     begun: [u32; 2],
-    /// Time stood still since then.
+    /// Time for which animations have paused the clocks this turn.
     paused_ms: u64,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct SeatClock {
     phase: TimerPhase,
-    /// Below 0 it says how long ago it ran out; shown as 0.
+    /// A negative value is the time since the clock ran out, and is displayed as 0.
     turn_ms: i64,
     total_ms: i64,
 }
@@ -70,7 +69,7 @@ impl Clocks {
         }
     }
 
-    /// Brings everything forward to `now`; an earlier moment changes nothing.
+    /// Advances the clocks to `now`. An earlier time has no effect.
     pub(in crate::battle) fn settle(&mut self, now: LogTime) {
         let mut from = self.settled;
         if now <= from {
@@ -96,7 +95,7 @@ impl Clocks {
         }
     }
 
-    /// Sets the turn clocks of these players and lets them run, now or after the last animation.
+    /// Resets and starts the given seats' turn clocks, immediately or after the last animation.
     pub(in crate::battle) fn reset(&mut self, who: [bool; 2]) {
         for seat in &mut self.seats {
             seat.phase = TimerPhase::Paused;
@@ -107,7 +106,7 @@ impl Clocks {
         }
     }
 
-    /// Sets one player's turn clock and lets it run, now or after the last animation; the other's goes on.
+    /// Resets and starts one seat's turn clock, immediately or after the last animation. The other seat is unaffected.
     pub(in crate::battle) fn ask(&mut self, seat: Seat) {
         self.seats[seat.index()].phase = TimerPhase::Paused;
         self.deferred[seat.index()] = true;
@@ -116,7 +115,7 @@ impl Clocks {
         }
     }
 
-    /// A turn begins: what animations may stop is counted anew.
+    /// Resets the per-turn animation limits.
     pub(in crate::battle) fn new_turn(&mut self) {
         self.begun = [0; 2];
         self.paused_ms = 0;
@@ -132,7 +131,7 @@ impl Clocks {
         }
     }
 
-    /// A player has chosen, or the server did so in his place.
+    /// Stops a player's clock after they have chosen, or after the server has chosen for them.
     pub(in crate::battle) fn chosen(&mut self, seat: Seat, by_timeout: bool) {
         self.deferred[seat.index()] = false;
         self.seats[seat.index()].phase = match by_timeout {
@@ -141,7 +140,7 @@ impl Clocks {
         };
     }
 
-    /// The battle is over.
+    /// Stops all clocks at the end of the battle.
     pub(in crate::battle) fn stop(&mut self) {
         self.animations.clear();
         self.deferred = [false; 2];
@@ -150,7 +149,7 @@ impl Clocks {
         }
     }
 
-    /// Begins an animation; `false` if no more are allowed. Settle first.
+    /// Starts an animation. Returns `false` if a limit is reached. Call `settle` first.
     pub(in crate::battle) fn begin_animation(
         &mut self,
         id: NanoId,
@@ -173,7 +172,8 @@ impl Clocks {
         true
     }
 
-    /// Stops the clocks like an animation with this id, without the limits on clients' animations; 0 ends it. Settle first.
+    /// Pauses the clocks like an animation with this id, but without the limits on client animations. A duration of 0
+    /// ends the pause. Call `settle` first.
     pub(in crate::battle) fn pause(&mut self, id: NanoId, ms: u32) {
         if ms == 0 {
             return self.end_animation(id);
@@ -182,7 +182,7 @@ impl Clocks {
         self.animations.push(Animation { id, ends: self.settled.plus_ms(ms.into()) });
     }
 
-    /// Ends an animation; an unknown one is ignored. Settle first.
+    /// Ends an animation. Unknown ids are ignored. Call `settle` first.
     pub(in crate::battle) fn end_animation(&mut self, id: NanoId) {
         let before = self.animations.len();
         self.animations.retain(|animation| animation.id != id);
@@ -199,7 +199,7 @@ impl Clocks {
         self.animations.iter().map(|animation| animation.ends).max()
     }
 
-    /// When something happens by itself: a clock runs out, or the clocks go on after an animation.
+    /// Returns the next deadline: when a clock runs out, or when the clocks resume after an animation.
     pub(in crate::battle) fn wake_at(&self) -> Option<LogTime> {
         if self.loser().is_some() {
             return Some(self.settled);
@@ -212,7 +212,7 @@ impl Clocks {
         Some(self.settled.plus_ms(u64::try_from(left_ms).unwrap_or(0)))
     }
 
-    /// Whose total clock ran out first; A if both at once.
+    /// Returns the seat whose total time ran out first, or A on a tie.
     pub(in crate::battle) fn loser(&self) -> Option<Seat> {
         let total_ms = |seat: Seat| self.seats[seat.index()].total_ms;
         let first = if total_ms(Seat::B) < total_ms(Seat::A) { Seat::B } else { Seat::A };
@@ -220,13 +220,13 @@ impl Clocks {
         (total_ms(first) <= 0 && !stopped).then_some(first)
     }
 
-    /// Whether this player's time to choose is over.
+    /// Whether this player's turn time has run out.
     pub(in crate::battle) fn is_turn_over(&self, seat: Seat) -> bool {
         let clock = self.seats[seat.index()];
         clock.phase == TimerPhase::Running && clock.turn_ms <= 0 && self.animations.is_empty()
     }
 
-    /// What clients are told of both players' clocks at this moment.
+    /// Returns snapshots of both players' clocks at `now`, for sending to clients.
     pub(in crate::battle) fn snapshots(
         &self,
         players: [PlayerId; 2],
@@ -252,7 +252,7 @@ impl Clocks {
         })
     }
 
-    /// The clocks as they will be if nothing happens before.
+    /// Returns a copy of the clocks advanced to `now`.
     fn at(&self, now: LogTime) -> Self {
         let mut later = self.clone();
         later.settle(now);
@@ -261,7 +261,7 @@ impl Clocks {
 }
 
 impl ClockSnapshot {
-    /// Whether a client that was told this shows the later one by itself, as far as anybody sees.
+    /// Whether a client that received this snapshot would display `later`, within the tolerance, just by counting down.
     pub(in crate::battle) fn leads_to(&self, later: &Self) -> bool {
         let runs = self.state == TimerPhase::Running && !self.has_active_animations;
         let passed_ms = if runs { later.timestamp.saturating_sub(self.timestamp) } else { 0 };
@@ -276,7 +276,7 @@ impl ClockSnapshot {
     }
 }
 
-/// As clients read it: never below 0.
+/// Converts milliseconds to seconds for clients, clamping at 0.
 fn seconds(ms: i64) -> f64 {
     ms.max(0) as f64 / 1000.0
 }

@@ -1,12 +1,11 @@
-//! What changed between two views, in the form that clients patch their copy with (contract 5.6).
+//! Deltas between two views, which clients apply to their copy of the state (contract 5.6).
 //!
-//! The form is the one of the jsondiffpatch library. Two typed views are compared while the delta is
-//! being written; no JSON tree of a state is ever made, and parts that both views share are not even
-//! looked into. Array elements are matched by position. Texts, numbers and free-form objects are
-//! replaced whole. A viewer's first delta starts from the empty object, so it holds the whole state.
+//! The format is that of the jsondiffpatch library. Two typed views are compared during serialisation, so no JSON tree
+//! of a state is built, and parts shared by both views are skipped. Array elements are matched by index. Strings,
+//! numbers and free-form objects are replaced whole. A viewer's first delta is relative to the empty object, so it
+//! contains the whole state.
 //!
-//! The number of the last message (`sequenceId`) is never part of a delta: it would make every
-//! message carry one.
+//! `sequenceId` is never part of a delta, because otherwise every message would need one.
 
 mod json;
 
@@ -22,22 +21,22 @@ use super::view::{
     PlayerView, SkillView, StatsView, Status, View,
 };
 
-/// The difference between two views of one viewer; serialize it to get the contract's `stateDelta`.
+/// The difference between two views of the same viewer. Serialises to the contract's `stateDelta`.
 #[derive(Clone, Copy, Debug)]
 pub enum Delta<'a> {
-    /// Of the built-in rules.
+    /// Delta for the built-in rules.
     Pets {
-        /// What the viewer's client holds.
+        /// The view that the client has.
         old: Option<&'a BattleView>,
-        /// What it shall hold.
+        /// The view that the client should have.
         new: &'a BattleView,
     },
-    /// Of a studio's own rules.
+    /// Delta for scripted rules.
     Own(json::Delta<'a>),
 }
 
 impl<'a> Delta<'a> {
-    /// What leads from `old` (nothing sent yet: the empty object) to `new`; `None` if nothing does.
+    /// Returns the delta from `old` to `new`, or `None` if they are equal. A missing `old` stands for the empty object.
     pub fn between(old: Option<&'a BattleView>, new: &'a BattleView) -> Option<Self> {
         match old {
             Some(old) if new.same(old) => None,
@@ -45,7 +44,7 @@ impl<'a> Delta<'a> {
         }
     }
 
-    /// The same for views by whichever rules.
+    /// Like `between`, but for views of either kind of rules.
     pub fn of(old: Option<&'a View>, new: &'a View) -> Option<Self> {
         match (old, new) {
             (Some(View::Pets(old)), View::Pets(new)) => Self::between(Some(old), new),
@@ -76,15 +75,15 @@ impl Serialize for Delta<'_> {
     }
 }
 
-/// A value whose change can be told.
+/// A value that can serialise its difference from an older value.
 trait Tell {
-    /// Whether nothing has to be told.
+    /// Whether the value is unchanged.
     fn same(&self, old: &Self) -> bool;
-    /// The delta from `old` to here; only asked for when they are not the same.
+    /// Serialises the delta from `old` to `self`. Only called if they differ.
     fn change<S: Serializer>(&self, old: &Self, serializer: S) -> Result<S::Ok, S::Error>;
 }
 
-/// A change, to be written when its turn comes.
+/// A changed value, which is diffed when it is serialised.
 struct Change<'a, T: ?Sized> {
     old: &'a T,
     new: &'a T,
@@ -96,7 +95,7 @@ impl<T: Tell + ?Sized> Serialize for Change<'_, T> {
     }
 }
 
-/// An element or key that is not there any more.
+/// A removed array element or object key.
 struct Removed<'a, T: ?Sized>(&'a T);
 
 impl<T: Serialize + ?Sized> Serialize for Removed<'_, T> {
@@ -109,7 +108,7 @@ impl<T: Serialize + ?Sized> Serialize for Removed<'_, T> {
     }
 }
 
-/// Tells the change of a key that is always there, if it changed.
+/// Writes the delta of a required key, if it changed.
 fn entry<M: SerializeMap, T: Tell + ?Sized>(
     map: &mut M,
     key: &str,
@@ -119,7 +118,7 @@ fn entry<M: SerializeMap, T: Tell + ?Sized>(
     if new.same(old) { Ok(()) } else { map.serialize_entry(key, &Change { old, new }) }
 }
 
-/// Tells the change of a key that may be absent.
+/// Writes the delta of an optional key, if it changed.
 fn optional_entry<M: SerializeMap, T: Tell + Serialize>(
     map: &mut M,
     key: &str,
@@ -142,7 +141,7 @@ fn optional_same<T: Tell>(old: &Option<T>, new: &Option<T>) -> bool {
     }
 }
 
-/// Values that are replaced whole.
+/// Implements diffing for types that are replaced whole.
 macro_rules! replaced {
     ($($type:ty),* $(,)?) => {
         $(impl Tell for $type {
@@ -161,7 +160,7 @@ replaced!(
     Number, ModifierState, serde_json::Map<String, serde_json::Value>, [Arc<str>],
 );
 
-/// Objects whose keys are told one by one. Destructuring makes the compiler ask for every field.
+/// Implements diffing for objects, key by key. Destructuring makes a missing field a compile error.
 macro_rules! object {
     ($type:ident { $($key:literal: $field:ident),* $(,)? }
         optional { $($optional_key:literal: $optional:ident),* } unsent { $($unsent:ident),* }) => {
@@ -222,7 +221,7 @@ impl<T: Tell + ?Sized> Tell for Arc<T> {
     }
 }
 
-/// What lists are matched by position of; lists of texts are replaced whole instead.
+/// Marker for array elements that are diffed by index. Arrays of strings are replaced whole instead.
 trait Item: Tell + Serialize {}
 impl Item for PlayerView {}
 impl Item for PetView {}
@@ -315,7 +314,7 @@ mod tests {
         Delta::between(old, new).map(|delta| serde_json::to_value(delta).unwrap())
     }
 
-    /// The states differ in every way a battle can change: values, keys and elements come and go.
+    /// Returns states that cover every kind of change: modified values, and added and removed keys and elements.
     fn states() -> Vec<BattleView> {
         let many = [mark('m', 1), mark('n', 1), mark('o', 3)];
         let known = pet('p', &many[..1], Some(&[skill('s', 60), skill('t', 0)]));

@@ -1,12 +1,11 @@
-//! The seam between the host and whatever knows the rules of a battle.
+//! The interface between the battle host and the engines that implement the rules.
 //!
-//! A battle is a deterministic state machine advanced by ordered inputs. It has no clock and draws
-//! no randomness of its own: each call brings its log time and the number of its input, from which
-//! the engine derives a random stream. Equal set-ups and equal inputs give equal messages on every
-//! node, so any node can rebuild any battle.
+//! A battle is a deterministic state machine advanced by ordered inputs. It has no clock or randomness of its own: each
+//! call carries its log time and its input number, from which the engine derives a random stream. Equal setups and
+//! inputs produce equal messages on every node, so any node can rebuild any battle.
 //!
-//! Every value of these traits can be written as JSON, and both traits are object-safe: engines in
-//! other languages come behind the same seam.
+//! All values passed through these traits can be serialised as JSON, and both traits are object-safe, so engines in
+//! other languages can implement the same interface.
 
 use std::sync::Arc;
 
@@ -24,35 +23,36 @@ use super::schema::NanoIdText;
 use super::team::gate::TeamFormat;
 use super::view::View;
 
-/// When a call happens and which random stream it uses.
+/// Time and input number of a call into a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Call {
     /// Log time of the input.
     pub now: LogTime,
-    /// Wall time of the input, shown to clients, never decided upon.
+    /// Wall-clock time of the input. Only shown to clients, and never used for decisions.
     pub wall: WallTime,
-    /// Number of the input in this battle; `init` is 0. Seeds the call's random stream with the battle's seed.
+    /// Number of the input in this battle, where `init` is 0. Together with the battle's seed, it seeds the call's
+    /// random stream.
     pub input: u32,
 }
 
-/// The limits of the clocks in a battle. Newer clients show a clock for each limit that is there.
-// Contract 5.8; made from the set-up's clocks.
+/// Time limits of a battle. Newer clients show a clock for each limit that is present.
+// Contract 5.8. Derived from the clocks in the battle's setup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TimerConfig {
-    /// Whether clocks run at all.
+    /// Whether the clocks are enabled.
     pub enabled: bool,
-    /// Seconds to choose; absent if there is no limit.
+    /// Time limit for one choice, in seconds; absent if there is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub turn_time_limit: Option<u32>,
-    /// Seconds for all choices of a battle; absent if there is no limit.
+    /// Time limit for all choices of a battle, in seconds; absent if there is no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub total_time_limit: Option<u32>,
-    /// Whether animations stop the clocks.
+    /// Whether animations pause the clocks.
     pub animation_pause_enabled: bool,
-    /// Milliseconds after which an animation is over whatever its client says.
+    /// Maximum duration of an animation, in milliseconds, regardless of what the client reports.
     pub max_animation_duration: u32,
 }
 
@@ -69,18 +69,18 @@ impl From<Clocks> for TimerConfig {
     }
 }
 
-/// A choice of a player (contract 5.2), without the player: the seat says whose it is.
+/// A player's choice (contract 5.2). The player is identified separately, by seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Selection {
-    /// Use a skill by its instance id. The skill's own target counts, whatever was asked.
+    /// Use a skill, given by its instance id. The skill's own target applies, regardless of the submitted one.
     UseSkill {
         /// Instance id.
         skill: String,
         /// `self` or `opponent`, as sent.
         target: Target,
     },
-    /// Bring a pet in.
+    /// Switch a pet in.
     SwitchPet {
         /// Pet id.
         pet: String,
@@ -89,12 +89,12 @@ pub enum Selection {
     DoNothing,
     /// Give up.
     Surrender,
-    /// A choice of a studio's own rules: JSON as it was offered.
+    /// A choice under scripted rules, as the JSON that the rules offered.
     #[serde(skip)]
     Own(Arc<str>),
 }
 
-/// Whom a skill aims at.
+/// Target of a skill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Target {
@@ -105,114 +105,114 @@ pub enum Target {
     Opponent,
 }
 
-/// What became of a submitted choice.
+/// Result of submitting a choice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Verdict {
-    /// Stored; may be replaced until the phase resolves.
+    /// The choice is stored. It may be replaced until the phase resolves.
     Accepted,
-    /// Nothing is asked of this player, or this is not among what may be chosen.
+    /// The player is not being prompted, or the choice is not available.
     NotLegal,
     /// No skill of this battle has that id.
     UnknownSkill,
     /// No pet of this battle has that id.
     UnknownPet,
-    /// The payload has the shape of no choice.
+    /// The payload is not a well-formed choice.
     Malformed,
 }
 
-/// What the battle waits for after a call.
+/// Status of a battle after a call.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Progress {
-    /// Who is asked to choose.
+    /// Seats that still have to choose.
     pub pending: Vec<Seat>,
-    /// Log time at which `tick` must be called, if nothing happens before.
+    /// Log time at which `tick` must be called, unless another input arrives first.
     pub wake_at: Option<LogTime>,
     /// Set once, when the battle is over.
     pub result: Option<Outcome>,
 }
 
-/// Who looks at a battle.
+/// Perspective from which a battle is viewed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Viewer {
     /// A player: hidden information of the other side is removed (contract 5.5).
     Player(Seat),
     /// The battle report: nothing is hidden.
     Observer,
-    /// Anybody: of each player what the other one may see.
+    /// A spectator: each side is shown as its opponent sees it.
     Spectator,
 }
 
-/// Anything whose state can be looked at; what a [`Sink`] gets with each message.
+/// A state that can be viewed. A [`Sink`] receives one with each message.
 pub trait Visible {
-    /// The state as this viewer may see it.
+    /// Returns the state as this viewer may see it.
     fn look(&self, viewer: Viewer) -> View;
 }
 
 /// End reason: the loser disconnected and did not return.
 pub const DISCONNECT: &str = "disconnect";
 
-/// Why the server ends a battle.
+/// The actual reason why the server ends a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TrueEnd {
     /// `surrender`, `total_time_timeout` or [`DISCONNECT`].
     pub reason: &'static str,
-    /// Whether the battle's clients accept only the contract's words in `data.reason`.
+    /// Whether the battle's clients accept only the contract's values in `data.reason`.
     pub fixed_words: bool,
 }
 
-/// Takes each message of a call together with the state at that very moment (contract 5.6).
+/// Receives each message of a call, together with the state at that point (contract 5.6).
 pub trait Sink {
-    /// One message; `state` is what its delta leads to.
+    /// Receives a message. `state` is the state after applying the message's delta.
     fn message(&mut self, message: Message, state: &dyn Visible);
 
-    /// The battle is about to end for a reason that its `BATTLE_END` may not name.
+    /// Called just before the battle ends for a reason that its `BATTLE_END` message may not contain.
     fn ending(&mut self, _end: TrueEnd) {}
 
-    /// Who may look at the state that comes with a message.
+    /// Returns the viewers for which the state must be available with each message.
     fn viewers(&self) -> Vec<Viewer> {
         vec![Viewer::Player(Seat::A), Viewer::Player(Seat::B), Viewer::Observer]
     }
 }
 
-/// One player's clocks, in seconds with a fraction.
+/// A player's clocks, in fractional seconds.
 // Contract 5.8.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct TimerState {
-    /// Whose clocks.
+    /// The player to whom the clocks belong.
     #[schema(value_type = NanoIdText)]
     pub player_id: PlayerId,
-    /// Where they stand.
+    /// State of the clocks.
     pub state: TimerPhase,
     /// Seconds left for this choice.
     pub remaining_turn_time: f64,
     /// Seconds left for the whole battle.
     pub remaining_total_time: f64,
-    /// Wall-clock milliseconds of this reading.
+    /// Wall-clock time of this reading, in milliseconds.
     pub last_update_time: u64,
 }
 
-/// One player's clocks as they are pushed to him: his client counts on from there by itself.
-// Contract 5.8. `lastUpdateTime` is what clients who ask for [`TimerState`] know `timestamp` by.
+/// A player's clocks as pushed to their client, which then counts down locally.
+// Contract 5.8. `lastUpdateTime` is the name of `timestamp` for clients that request a [`TimerState`].
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ClockSnapshot {
-    /// Wall-clock milliseconds of this reading.
+    /// Wall-clock time of this reading, in milliseconds.
     pub timestamp: u64,
-    /// Whose clocks.
+    /// The player to whom the clocks belong.
     #[schema(value_type = NanoIdText)]
     pub player_id: PlayerId,
-    /// Where they stand.
+    /// State of the clocks.
     pub state: TimerPhase,
     /// Seconds left for this choice.
     pub remaining_turn_time: f64,
     /// Seconds left for the whole battle.
     pub remaining_total_time: f64,
-    /// The limits.
+    /// Time limits.
     pub config: TimerConfig,
-    /// Whether an animation is being played: then no clock advances.
+    /// Whether an animation is playing, which pauses all clocks.
     pub has_active_animations: bool,
-    /// Why this player's clocks are `paused`.
+    /// Reason why this player's clocks are `paused`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub pause_reason: Option<PauseReason>,
@@ -232,83 +232,83 @@ impl From<ClockSnapshot> for TimerState {
     }
 }
 
-/// Why a player's clocks are paused.
+/// Reason why a player's clocks are paused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum PauseReason {
-    /// Nothing is asked of him, or he has chosen.
+    /// The player has nothing to choose, or has already chosen.
     System,
-    /// His time begins when the last animation has ended.
+    /// The player's time starts when the last animation ends.
     Animation,
 }
 
-/// Whether a player's clocks run.
+/// State of a player's clocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum TimerPhase {
-    /// Before the first turn and after the end.
+    /// The first turn has not started, or the battle has ended.
     Stopped,
-    /// The player is thinking.
+    /// The player is choosing.
     Running,
     /// The player has chosen, or a turn is waiting for animations.
     Paused,
-    /// The turn clock ran out and the server chose.
+    /// The turn clock ran out and the server chose for the player.
     Timeout,
 }
 
-/// Answer to `startAnimation`.
+/// Reply to `startAnimation`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AnimationStart {
-    /// Clocks stand still until this animation ends.
+    /// The clocks are paused until this animation ends.
     Started {
-        /// The animation's id (a nanoid of the call's stream).
+        /// Animation id, a nanoid drawn from the call's random stream.
         id: String,
     },
-    /// Clocks are off, or the limits on animations are reached.
+    /// The clocks are disabled, or an animation limit is reached.
     Disabled,
 }
 
-/// Why a set-up can't become a battle: pack or team don't fit. Deterministic, so every node agrees.
+/// Error returned when a setup has the wrong pack or an invalid team. It is deterministic, so all nodes agree.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the battle can't be set up: {0}")]
+#[error("cannot set up the battle: {0}")]
 pub struct SetupError(pub String);
 
-/// Makes battles of one pack.
+/// Creates battles for one pack.
 pub trait BattleEngine: Send + Sync {
-    /// What its teams look like.
+    /// Returns the format of this engine's teams.
     fn team_format(&self) -> TeamFormat<'_>;
 
-    /// What is wrong with a team by a studio's own rules. Blocks until they have answered.
+    /// Validates a team with the scripted rules. Blocks until they reply.
     fn check_own_team(&self, _team: &Json, _rule_set: &RuleSet) -> Result<(), String> {
         Ok(())
     }
 
-    /// Under which conditions players meet.
+    /// Returns the rule sets under which players are matched.
     fn rule_sets(&self) -> &RuleSets;
 
-    /// A battle in state `Unstarted`. Team texts were normalized before they were proposed.
+    /// Creates a battle in state `Unstarted`. The teams were normalised before they were proposed.
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError>;
 }
 
-/// An animation that a client says it began to play.
+/// A client's report that it has started an animation.
 #[derive(Clone, Copy, Debug)]
 pub struct AnimationRequest<'a> {
-    /// Whose client says so: what is bounded, is bounded for this player.
+    /// The seat that sent the report. The animation limits apply to this seat.
     pub by: Seat,
-    /// Whose it is by the client's word.
+    /// Owner of the animation, as reported by the client.
     pub owner: Seat,
-    /// What causes it, by the client's word.
+    /// Cause of the animation, as reported by the client.
     pub source: &'a str,
-    /// How long it takes by the client's word, milliseconds.
+    /// Expected duration in milliseconds, as reported by the client.
     pub expected_ms: u32,
 }
 
-/// One battle. Advancing calls never panic and never fail: what isn't possible now changes nothing.
+/// A battle. Calls that advance it never panic or fail: a call that is not valid in the current state has no effect.
 pub trait Battle: Visible + Send {
-    /// Both players are ready.
+    /// Starts the battle once both players are ready.
     fn start(&mut self, call: Call, sink: &mut dyn Sink) -> Progress;
 
-    /// A player's choice.
+    /// Submits a player's choice.
     fn submit(
         &mut self,
         seat: Seat,
@@ -317,10 +317,10 @@ pub trait Battle: Visible + Send {
         sink: &mut dyn Sink,
     ) -> (Verdict, Progress);
 
-    /// `wake_at` was reached; earlier it changes nothing.
+    /// Handles the deadline in `wake_at`. An earlier call has no effect.
     fn tick(&mut self, call: Call, sink: &mut dyn Sink) -> Progress;
 
-    /// A client began to play an animation: clocks stand still.
+    /// Starts a client's animation, which pauses the clocks.
     fn start_animation(
         &mut self,
         animation: &AnimationRequest<'_>,
@@ -328,10 +328,10 @@ pub trait Battle: Visible + Send {
         sink: &mut dyn Sink,
     ) -> (AnimationStart, Progress);
 
-    /// A client finished an animation; unknown ids are ignored.
+    /// Ends a client's animation. Unknown ids are ignored.
     fn end_animation(&mut self, id: &str, call: Call, sink: &mut dyn Sink) -> Progress;
 
-    /// A player is gone for good: the battle ends at once.
+    /// Ends the battle immediately because a player has left permanently.
     fn leave(
         &mut self,
         seat: Seat,
@@ -340,49 +340,50 @@ pub trait Battle: Visible + Send {
         sink: &mut dyn Sink,
     ) -> Progress;
 
-    /// What the battle waits for, without advancing it.
+    /// Returns the battle's status without advancing it.
     fn progress(&self) -> Progress;
 
-    /// The choices this player may make now, in the order of contract 5.3.
+    /// Returns the choices that this player may make now, in the order of contract 5.3.
     fn available(&self, seat: Seat) -> Vec<Selection>;
 
-    /// What [`Battle::submit`] would say, without storing anything.
+    /// Returns the verdict that [`Battle::submit`] would return, without storing the choice.
     fn check(&self, seat: Seat, selection: &Selection) -> Verdict;
 
-    /// Both players' clocks at this moment, A then B.
+    /// Returns both players' clocks at `now`, A first.
     fn clocks(&self, now: LogTime, wall: WallTime) -> [ClockSnapshot; 2];
 
-    /// The same as clients get them who ask.
+    /// Like `clocks`, in the format returned to clients that request their timers.
     fn timers(&self, now: LogTime, wall: WallTime) -> [TimerState; 2] {
         self.clocks(now, wall).map(TimerState::from)
     }
 
-    /// How many animations are being played.
+    /// Returns the number of running animations.
     fn animations(&self) -> usize;
 
-    /// The choice in a log entry; `None` if these rules don't know it, which counts as not legal.
+    /// Parses the choice in a Raft log entry. Returns `None` if these rules do not recognise it, which makes it
+    /// illegal.
     fn read(&self, text: &str) -> Option<Selection> {
         Selection::from_log(text)
     }
 
-    /// Why the battle can't go on, if a studio's own rules have failed.
+    /// Returns the error that stopped the battle, if its scripted rules have failed.
     fn fault(&self) -> Option<&str> {
         None
     }
 
-    /// The battle as a file that a studio's authors can play again.
+    /// Returns a recording of the battle, which the authors of the rules can replay.
     fn record(&self) -> Option<String> {
         None
     }
 
-    /// How many times as long as usual a studio's own rules may compute: where another node's verdict counts, this one
-    /// must not be the stricter.
+    /// Sets a multiplier for the compute limit of scripted rules. Where another node's verdict is authoritative, this
+    /// node must not be stricter than that node.
     fn be_patient(&mut self, _times: u32) {}
 
     /// Sets the battle's rule set, before the first input.
     fn set_rule_set(&mut self, _rule_set: &RuleSet) {}
 
-    /// The choice to put into the Raft log for a client's choice, or why it is refused.
+    /// Returns the choice to propose to the Raft log for a client's choice, or the reason for rejecting it.
     fn resolve(&self, seat: Seat, selection: Selection) -> Result<Selection, Verdict> {
         match self.check(seat, &selection) {
             Verdict::Accepted => Ok(selection),
@@ -390,34 +391,36 @@ pub trait Battle: Visible + Send {
         }
     }
 
-    /// Stops the clocks for up to `ms` while this player waits for a rebuild; 0 ends the pause. Only scripted battles get it.
+    /// Pauses the clocks for up to `ms` while this player waits for a rebuild. 0 ends the pause. Only called for
+    /// scripted battles.
     fn pause(&mut self, _seat: Seat, _ms: u32, _call: Call) {}
 
-    /// The rules' own word for an end by [`EndReason::Rules`].
+    /// Returns the reason that the rules gave for ending with [`EndReason::Rules`].
     fn own_end_reason(&self) -> Option<&str> {
         None
     }
 
-    /// The battle's state, if it can be saved now and enough has been computed since the last time.
+    /// Returns a checkpoint of the battle, if one can be taken now and enough has been computed since the previous one.
     fn save_if_due(&mut self) -> Option<Box<RawValue>> {
         None
     }
 
-    /// Continues from what [`Battle::save_if_due`] gave, before the first input. After an error the battle is unusable.
+    /// Restores a checkpoint from [`Battle::save_if_due`], before the first input. After an error, the battle is
+    /// unusable.
     fn load(&mut self, _saved: &RawValue) -> Result<(), String> {
-        Err("this engine has no checkpoints".to_owned())
+        Err("this engine does not support checkpoints".to_owned())
     }
 
-    /// Whether the rules' process is gone, so that the next call would first replay the battle in another one.
+    /// Whether the rules process has exited, so that the next call would first replay the battle in another one.
     fn is_cold(&self) -> bool {
         false
     }
 
-    /// Does that replay.
+    /// Replays a cold battle in another rules process.
     fn warm_up(&mut self) {}
 }
 
-/// The contract's name of an end (contract 5.6 `BATTLE_END`).
+/// Returns the contract's name for an end reason (contract 5.6 `BATTLE_END`).
 pub fn reason_on_wire(reason: EndReason) -> &'static str {
     match reason {
         EndReason::AllPetFainted => "all_pet_fainted",

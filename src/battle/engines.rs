@@ -1,9 +1,8 @@
-//! The engines of this node: the built-in rules with each pack it has loaded.
+//! Registry of this node's battle engines, one for each loaded pack.
 //!
-//! The starter pack is always there. `PACKS_DIR` adds one engine for each of its folders with a
-//! `pack.json`, in the order of their names; the first of them is what a new cluster starts with.
-//! Rules of a studio's own are also in the log ([`Engines::fetch_from`]): a node that lacks them takes them from there when
-//! the first battle names them.
+//! The starter pack is always available. `PACKS_DIR` adds an engine for each subdirectory that has a `pack.json`, in
+//! name order. A new cluster starts with the first of them. Scripted rules are also stored in the Raft log
+//! ([`Engines::fetch_from`]), and a node that lacks them loads them from there when a battle first needs them.
 
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,78 +20,80 @@ use super::engine::BattleEngine;
 use super::pack::{Pack, PackError, manifest};
 use super::studio::{self, StudioEngine};
 
-/// Digits of a digest by which a pack may be named: fewer may mean another one tomorrow.
+/// Minimum length of a digest prefix that identifies a pack. A shorter one could later match another pack.
 const DIGEST_DIGITS_MIN: usize = 6;
 
-/// Gives the rules that the log keeps under this name.
+/// Returns the scripted rules stored in the Raft log under a pack reference.
 type Fetch = Box<dyn Fn(&PackRef) -> Option<Vec<u8>> + Send + Sync>;
 
-/// The engines by what battles are pinned to.
+/// Battle engines, keyed by the pack reference to which battles are pinned.
 #[derive(Clone)]
 pub struct Engines {
     by_pack: Arc<BTreeMap<PackRef, Arc<dyn BattleEngine>>>,
-    /// A studio's own rules, as far as they are loaded.
+    /// Engines for the scripted rules that are currently loaded.
     studio: Arc<Mutex<BTreeMap<PackRef, Arc<StudioEngine>>>>,
-    /// Held while some are loaded.
+    /// Held while loading scripted rules.
     loading: Arc<Mutex<()>>,
     fetch: Arc<OnceLock<Fetch>>,
-    /// Where battles are kept whose rules have failed here.
+    /// Directory for recordings of battles whose rules failed on this node.
     failures: Arc<OnceLock<PathBuf>>,
-    /// What is announced, the preferred one first.
+    /// Pack references that this node announces, the preferred one first.
     packs: Vec<PackRef>,
-    /// Each pack by what people call it.
+    /// Id and reference of each local pack.
     ids: Brought,
 }
 
-/// Packs by their ids.
+/// Pairs of pack id and pack reference.
 type Brought = Vec<(String, PackRef)>;
 
-/// Who knows a pack by a reference. If there are too many to announce, the last ones here are left out: without the active
-/// one a node isn't let into its cluster, and others are missed only when they are activated.
+/// Priority of a pack reference, by the clusters that may use it. If there are too many references to announce, the
+/// last variants are dropped first. A node cannot join its cluster without the active reference, whereas the others
+/// only matter once they are activated.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum KnownTo {
-    /// New clusters: they begin with it.
+    /// The reference with which new clusters start.
     Founders,
-    /// Clusters of any version.
+    /// Used by clusters of any version.
     All,
-    /// Clusters that have activated it since servers have another chart for it.
+    /// Used by clusters that activated the pack after servers switched to a different element chart for it.
     Newer,
-    /// Clusters that were made with copies of other line ends.
+    /// Used by clusters created from a copy of the pack with different line endings.
     Copies,
 }
 
-/// What a folder holds.
+/// Contents of a pack directory.
 enum Loaded {
     Data(Box<Pack>),
     Studio(Bundle),
 }
 
-/// Why the packs can't be loaded; the server does not start.
+/// Error loading the packs. It prevents the server from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum EnginesError {
-    /// A pack is broken: file, line and reason.
-    #[error("a pack can't be used: {0}")]
+    /// A pack is invalid. The error has the file, line and reason.
+    #[error("invalid pack: {0}")]
     Pack(#[from] PackError),
-    /// The folder can't be read.
-    #[error("read the packs folder {}: {error}", .folder.display())]
+    /// The packs directory cannot be read.
+    #[error("cannot read the packs directory {}: {error}", .folder.display())]
     Folder {
-        /// Which.
+        /// Path of the directory.
         folder: PathBuf,
-        /// What went wrong.
+        /// The underlying error.
         error: std::io::Error,
     },
-    /// More packs than a node may announce.
+    /// There are more packs than a node may announce.
     #[error("{} has more than {} packs", .0.display(), PACKS_PER_NODE_MAX - 1)]
     TooMany(PathBuf),
 }
 
 impl Engines {
-    /// Loads everything there is.
+    /// Loads the starter pack and all packs in `packs_dir`.
     pub fn load(packs_dir: Option<&Path>) -> Result<Self, EnginesError> {
         Self::load_as(packs_dir, false)
     }
 
-    /// The same; `while_written`: rules that can't be loaded are left out, since their author is at work.
+    /// Like `load`. If `while_written` is set, scripted rules that fail to load are skipped, because their author is
+    /// still editing them.
     pub fn load_as(packs_dir: Option<&Path>, while_written: bool) -> Result<Self, EnginesError> {
         let mut packs = Vec::new();
         if let Some(folder) = packs_dir {
@@ -128,7 +129,7 @@ impl Engines {
                     let reference = match brought {
                         Ok(reference) => reference,
                         Err(error) if while_written => {
-                            warn!(%error, "rules are left out until they are mended");
+                            warn!(%error, "skipping rules until they are fixed");
                             continue;
                         }
                         Err(error) => return Err(error.into()),
@@ -149,10 +150,10 @@ impl Engines {
                 %reference,
                 former = before,
                 ?ignored,
-                "a pack is loaded"
+                "loaded pack"
             );
             for file in pack.empty_files() {
-                warn!(pack = pack.id, file, "a data file of a pack is empty");
+                warn!(pack = pack.id, file, "pack has an empty data file");
             }
             if !engines.ids.iter().any(|(_, there)| *there == reference) {
                 engines.ids.push((pack.id.clone(), reference));
@@ -180,7 +181,8 @@ impl Engines {
         Ok(engines)
     }
 
-    /// The engine of battles pinned to this pack. It may take a second or two if a studio's rules have to be loaded first.
+    /// Returns the engine for battles pinned to this pack. May block for a second or two if scripted rules must be
+    /// loaded first.
     pub fn get(&self, pack: &PackRef) -> Option<Arc<dyn BattleEngine>> {
         if let Some(engine) = self.by_pack.get(pack) {
             return Some(engine.clone());
@@ -197,26 +199,26 @@ impl Engines {
     fn load_stored(&self, pack: &PackRef) -> Option<Arc<StudioEngine>> {
         let bundle = Arc::new(studio::pack::inflate(&self.fetch.get()?(pack)?)?);
         if studio::reference(&bundle) != *pack {
-            warn!(%pack, "the log keeps other rules under this name");
+            warn!(%pack, "the rules stored in the Raft log do not match their pack reference");
             return None;
         }
         match self.bring(&bundle) {
             Ok(_) => self.studio.lock().get(pack).cloned(),
             Err(fault) => {
-                warn!(%pack, fault = studio::described(&fault, &bundle), "rules can't be loaded");
+                warn!(%pack, fault = studio::described(&fault, &bundle), "failed to load rules");
                 None
             }
         }
     }
 
-    /// Loads a studio's rules, unless they are. Those that nobody plays by make room, and can be fetched again.
+    /// Loads scripted rules unless they are already loaded. At the limit, evicts idle rules that can be fetched again.
     pub fn bring(&self, bundle: &Arc<Bundle>) -> Result<PackRef, Fault> {
         let reference = studio::reference(bundle);
         let is_known = || self.studio.lock().contains_key(&reference);
         if is_known() {
             return Ok(reference);
         }
-        // Nobody loads them twice, and battles by other rules don't wait.
+        // A separate lock prevents loading twice without blocking battles that use other rules.
         let _loading = self.loading.lock();
         if !is_known() {
             let engine = StudioEngine::new(bundle.clone())?;
@@ -225,39 +227,39 @@ impl Engines {
                 let is_here = |pack: &PackRef| self.ids.iter().any(|(_, there)| there == pack);
                 studio.retain(|pack, engine| is_here(pack) || !engine.is_idle());
             }
-            info!(pack = bundle.id, version = bundle.version, %reference, "rules are loaded");
+            info!(pack = bundle.id, version = bundle.version, %reference, "loaded rules");
             studio.insert(reference.clone(), Arc::new(engine));
         }
         Ok(reference)
     }
 
-    /// The rules themselves, if they are a studio's own and loaded here.
+    /// Returns the pack's bundle, if it has scripted rules that are loaded on this node.
     pub fn bundle(&self, pack: &PackRef) -> Option<Arc<Bundle>> {
         self.studio.lock().get(pack).map(|engine| engine.bundle().clone())
     }
 
-    /// Whether a battle pinned to this pack can begin at once.
+    /// Whether a battle pinned to this pack can start without loading anything.
     pub fn is_loaded(&self, pack: &PackRef) -> bool {
         self.by_pack.contains_key(pack) || self.studio.lock().contains_key(pack)
     }
 
-    /// From where rules come that this node lacks. Said once.
+    /// Sets the source of scripted rules that this node lacks. Only the first call has an effect.
     pub fn fetch_from(&self, fetch: Fetch) {
         let _ = self.fetch.set(fetch);
     }
 
-    /// In this folder battles are kept whose rules have failed. Said once.
+    /// Sets the directory for recordings of battles whose rules failed. Only the first call has an effect.
     pub fn keep_failures_in(&self, folder: PathBuf) {
         let _ = self.failures.set(folder);
     }
 
-    /// See [`Self::keep_failures_in`].
+    /// Returns the directory set by [`Self::keep_failures_in`].
     pub(super) fn failures(&self) -> Option<&Path> {
         self.failures.get().map(PathBuf::as_path)
     }
 
-    /// Reads a studio's rules in this folder again: those that have changed are loaded beside the ones before. Gives them
-    /// by their ids, and what is wrong with the others.
+    /// Rescans `packs_dir` for scripted rules, and loads changed ones alongside their previous versions. Returns the
+    /// ids and references of the valid packs, and the errors of the others.
     pub fn look_again(&self, packs_dir: &Path) -> Result<(Brought, Vec<PackError>), EnginesError> {
         let (mut found, mut broken) = (Vec::new(), Vec::new());
         for folder in pack_folders(packs_dir)? {
@@ -277,7 +279,7 @@ impl Engines {
         Ok((found, broken))
     }
 
-    /// The pack with this id, or whose digest begins so as far as it is shown; else what there is.
+    /// Finds a pack by id or digest prefix. The error lists the available packs.
     pub fn find(&self, name: &str) -> Result<&PackRef, String> {
         let begins = |pack: &&PackRef| {
             name.len() >= DIGEST_DIGITS_MIN && pack.digest.to_string().starts_with(name)
@@ -293,14 +295,14 @@ impl Engines {
                 let known = self.ids.iter().map(|(id, pack)| format!("{id} ({pack})"));
                 let known: Vec<String> = known.collect();
                 Err(format!(
-                    "this node has loaded {what} called {name:?}. Name one of these, by its id or digest: {}",
+                    "this node has loaded {what} matching {name:?}. Specify one of these by id or digest: {}",
                     known.join(", ")
                 ))
             }
         }
     }
 
-    /// What this node announces, the preferred one first.
+    /// Returns the pack references that this node announces, the preferred one first.
     pub fn packs(&self) -> &[PackRef] {
         &self.packs
     }
@@ -312,7 +314,8 @@ fn unusable(fault: &Fault, bundle: &Bundle) -> PackError {
     PackError { file, line: None, reason }
 }
 
-/// The folders of a packs folder that hold a pack, by name. A folder that is a pack itself counts as one.
+/// Returns the subdirectories that contain a pack, sorted by name. If the directory is itself a pack, returns only
+/// that.
 pub(crate) fn pack_folders(folder: &Path) -> Result<Vec<PathBuf>, EnginesError> {
     let failed = |error| EnginesError::Folder { folder: folder.to_owned(), error };
     let holds_pack = |path: &Path| path.join(manifest::FILE).is_file();
@@ -362,7 +365,7 @@ mod tests {
             std::fs::write(folder.path().join(name), text.replace('\n', "\r\n")).unwrap();
         }
         let engines = Engines::load(Some(folder.path())).unwrap();
-        // A copy of the starter pack is the starter pack.
+        // A copy of the starter pack with other line endings is still the same pack.
         assert_eq!(engines.packs()[0], Pack::starter().reference());
         assert_eq!((engines.packs().len(), engines.ids.len()), (3, 1));
         for pack in engines.packs() {
@@ -394,7 +397,7 @@ mod tests {
         let former = packs.iter().map(|pack| pack.former().unwrap().reference());
         let expected: Vec<_> = std::iter::once(packs[0].reference()).chain(former).collect();
         assert_eq!(engines.packs(), expected);
-        // Battles that are pinned to the others are played all the same.
+        // Battles pinned to the references that are not announced can still be played.
         assert!(packs.iter().all(|pack| engines.is_loaded(&pack.reference())));
     }
 

@@ -1,4 +1,4 @@
-//! What clocks promise beyond what the scripts show.
+//! Tests for clock behaviour that the battle scripts do not cover.
 
 use super::*;
 
@@ -19,13 +19,13 @@ fn running() -> Clocks {
     clocks
 }
 
-/// What both players' clients are told at this moment; the wall shows the log's time.
+/// Returns both players' clock snapshots at `ms`, with wall time equal to log time.
 fn told(clocks: &Clocks, ms: u64) -> [ClockSnapshot; 2] {
     let players = ["A", "B"].map(|player| PlayerId(player.repeat(21).parse().unwrap()));
     clocks.snapshots(players, at(ms), WallTime(ms))
 }
 
-/// Seconds left for the choice and for the battle.
+/// Returns the remaining turn time and total time, in seconds.
 fn left(clock: &ClockSnapshot) -> (f64, f64) {
     (clock.remaining_turn_time, clock.remaining_total_time)
 }
@@ -45,7 +45,7 @@ fn before_the_first_turn_clocks_are_stopped_and_full() {
 
 #[test]
 fn it_does_not_matter_how_often_clocks_are_looked_at() {
-    // Two animations that overlap, one that is ended, a deferred reset; then long silence.
+    // Two overlapping animations and a deferred reset, followed by a long idle period.
     let play = |looks: &[u64]| {
         let mut clocks = running();
         let mut looks = looks.iter().copied().peekable();
@@ -70,7 +70,7 @@ fn it_does_not_matter_how_often_clocks_are_looked_at() {
     for looks in [vec![500, 5_000, 12_000], (0..60).map(|s| s * 1_000 + 1).collect()] {
         assert_eq!(format!("{:?}", play(&looks)), expected);
     }
-    // The second animation was over at 2000 + 9000 + 1000; A ran from then on.
+    // The second animation ended at 2000 + 9000 + 1000, and A's clock ran from then on.
     let [a, b] = told(&play(&[]), 60_000);
     assert_eq!(left(&a), (0.0, 100.0 - 1.0 - 48.0));
     assert_eq!((b.state, b.remaining_total_time), (TimerPhase::Paused, 99.0));
@@ -126,7 +126,7 @@ fn clocks_stand_still_for_only_so_long_in_a_turn() {
     let mut clocks = running();
     let (mut ms, mut begun) = (0, 0);
     while clocks.begin_animation(id(begun), Seat::A, LIMITS.animation_max_ms) {
-        // Nobody ends it: it ends when it has to.
+        // The animation is never ended explicitly, so it runs until its deadline.
         ms = clocks.wake_at().unwrap().0;
         clocks.settle(at(ms));
         begun += 1;
@@ -160,8 +160,8 @@ fn a_client_counts_on_by_itself_until_something_jumps() {
     let mut clocks = running();
     let [first, _] = told(&clocks, 0);
     let shows = |first: &ClockSnapshot, clocks: &Clocks, ms| first.leads_to(&told(clocks, ms)[0]);
-    assert!(shows(&first, &clocks, 7_000) && shows(&first, &clocks, 45_000), "down to nothing");
-    // The opponent's choice is no news for this player.
+    assert!(shows(&first, &clocks, 7_000) && shows(&first, &clocks, 45_000), "the client counts down to zero");
+    // The opponent's choice does not affect this player's clock.
     clocks.settle(at(8_000));
     clocks.chosen(Seat::B, false);
     assert!(shows(&first, &clocks, 9_000));
@@ -169,8 +169,8 @@ fn a_client_counts_on_by_itself_until_something_jumps() {
     assert!(clocks.begin_animation(id(1), Seat::B, 2_000));
     let [during, _] = told(&clocks, 8_000);
     assert!(!first.leads_to(&during) && during.has_active_animations);
-    assert!(shows(&during, &clocks, 10_500), "it stands still");
-    assert!(!shows(&during, &clocks, 11_500), "it went on by itself");
+    assert!(shows(&during, &clocks, 10_500), "the clock is paused");
+    assert!(!shows(&during, &clocks, 11_500), "the clock resumed when the animation expired");
 
     clocks.settle(at(12_000));
     let [before, _] = told(&clocks, 12_000);
@@ -179,7 +179,7 @@ fn a_client_counts_on_by_itself_until_something_jumps() {
     assert!(!before.leads_to(&chosen));
     assert_eq!(chosen.pause_reason, Some(PauseReason::System));
     clocks.reset([true; 2]);
-    assert!(!before.leads_to(&told(&clocks, 12_000)[0]), "a new decision has its whole time");
+    assert!(!before.leads_to(&told(&clocks, 12_000)[0]), "a new choice gets the full turn time");
 }
 
 #[test]

@@ -1,13 +1,13 @@
-//! The same between any two values of JSON, for views that a studio's own rules make.
+//! Deltas between arbitrary JSON values, for the views of scripted rules.
 //!
-//! Lists are matched by position; everything that is no list or object is replaced whole. A state that is no object stands
-//! in an object's place as a whole.
+//! Arrays are matched by index. Values other than arrays and objects are replaced whole. An initial state that is not
+//! an object replaces the client's empty object.
 
 use serde::ser::SerializeMap;
 use serde::{Serialize, Serializer};
 use serde_json::{Map, Value};
 
-/// What leads from one value to another.
+/// The difference between two JSON values.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     old: Option<&'a Value>,
@@ -15,7 +15,7 @@ pub struct Delta<'a> {
 }
 
 impl<'a> Delta<'a> {
-    /// `None` if nothing has to be told. Without an old value the client holds the empty object.
+    /// Returns `None` if the values are equal. A missing `old` stands for the empty object.
     pub(super) fn between(old: Option<&'a Value>, new: &'a Value) -> Option<Self> {
         (old != Some(new)).then_some(Self { old, new })
     }
@@ -76,7 +76,7 @@ mod tests {
     use super::*;
     use crate::battle::patch::patch;
 
-    /// Any JSON object with few different keys, so that two of them have much in common.
+    /// Generates JSON objects with few distinct keys, so that any two of them overlap a lot.
     fn state() -> impl Strategy<Value = Value> {
         let leaf = prop_oneof![
             Just(Value::Null),

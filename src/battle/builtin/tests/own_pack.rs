@@ -1,4 +1,4 @@
-//! What needs skills that the starter pack doesn't have: ones that knock their own user out.
+//! Tests that need skills which knock out their own user. The starter pack has none, so these tests use a custom pack.
 
 use std::sync::Arc;
 
@@ -24,7 +24,7 @@ const SKILLS: &str = "
 - {id: skill_aim, element: Fire, category: Climax, target: opponent, power: 9, rage: 0, accuracy: 100}
 ";
 
-/// Plays one turn of two teams of `pet_x` and `pet_y` with 1 life each; gives what was told.
+/// Plays one turn between two teams of `pet_x` and `pet_y` with 1 HP each. Returns the emitted events and the progress.
 fn one_turn(pets: usize, skills: [&str; 2]) -> (Vec<Event>, Progress) {
     let folder = tempfile::tempdir().unwrap();
     for (file, text) in [("pack.json", MANIFEST), ("p.yaml", SPECIES), ("s.yaml", SKILLS)] {
@@ -75,7 +75,7 @@ fn if_the_last_pets_of_both_faint_nobody_wins() {
     assert_eq!(progress.result, Some(draw));
     let end = Event::BattleEnd { winner: None, reason: "all_pet_fainted" };
     assert_eq!(events.last(), Some(&end));
-    // Sure to reach oneself at 0 % accuracy; the better attack decides the kind of damage.
+    // A self-targeted skill hits even at 0 % accuracy. The higher attack stat decides the damage type.
     let hits = events.iter().filter(|event| matches!(event, Event::Damage { .. })).count();
     assert_eq!(hits, 2);
 }
@@ -92,7 +92,7 @@ fn if_both_must_replace_both_are_named_and_nobody_follows_up() {
 fn a_pet_that_knocks_itself_out_gives_nobody_a_follow_up() {
     let (events, progress) = one_turn(2, ["skill_burst", "skill_aim"]);
     assert_eq!(progress.pending, [Seat::A]);
-    // B's target is gone when its turn comes: it fails and costs nothing.
+    // B's target has fainted by the time B acts, so the skill fails and costs nothing.
     let expected = ["SKILL_USE_FAIL", "RAGE_CHANGE", "RAGE_CHANGE", "TURN_END", "FORCED_SWITCH"];
     assert_eq!(names(&events)[events.len() - 5..], expected);
 }

@@ -1,4 +1,4 @@
-//! Plays many battles by chance and checks what must hold in all of them.
+//! Plays many random battles and checks invariants in all of them.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::battle::starter::sample_team_from;
 use crate::battle::view::Status;
 
 const BATTLES: u64 = 200;
-/// No battle of this test may need more inputs; the clocks see to it.
+/// Maximum number of inputs in a battle of this test. The clocks end every battle before that.
 const INPUTS_MAX: u32 = 4_000;
 
 struct Chance(ChaCha8Rng);
@@ -38,7 +38,7 @@ impl Chance {
         *self.pick(&Seat::BOTH)
     }
 
-    /// Any pets, any skills: the rules don't ask what belongs together.
+    /// Generates a team of arbitrary pets and skills. The rules do not check that a pet can learn its skills.
     fn team(&mut self, seat: Seat) -> Value {
         let species: Vec<_> = PACK.all_species().collect();
         let skills: Vec<_> = PACK.all_skills().collect();
@@ -68,11 +68,11 @@ impl Chance {
         json!({"name": format!("player {seat}"), "id": player(seat), "team": pets})
     }
 
-    /// Mostly a legal choice, sometimes one that can't be.
+    /// Generates a selection that is usually legal, and sometimes invalid.
     fn selection(&mut self, battle: &dyn Battle, seat: Seat) -> Selection {
         let available = battle.available(seat);
         if !available.is_empty() && !self.one_in(8) {
-            // Giving up ends a battle before it gets interesting.
+            // Surrender rarely, or battles would end too early.
             let picked = self.pick(&available).clone();
             return match picked {
                 Selection::Surrender if !self.one_in(20) => available[0].clone(),
@@ -97,7 +97,7 @@ impl Chance {
     }
 }
 
-/// What a battle came to.
+/// Summary of a finished battle.
 #[derive(Debug, PartialEq)]
 struct Played {
     outcome: Outcome,
@@ -124,7 +124,7 @@ fn play(seed: u64, care: Care) -> Played {
     let mut input = 0;
     while progress.result.is_none() {
         input += 1;
-        assert!(input < INPUTS_MAX, "the battle doesn't end");
+        assert!(input < INPUTS_MAX, "the battle does not end");
         now_ms += chance.below(700) as u64;
         if chance.one_in(30) {
             now_ms = progress.wake_at.map_or(now_ms, |at| at.0.max(now_ms));
@@ -144,7 +144,7 @@ fn play(seed: u64, care: Care) -> Played {
             75..82 => {
                 let progress = battle.tick(call, &mut clients);
                 let again = progress.wake_at.is_some_and(|at| at.0 <= now_ms);
-                assert!(!again, "a tick settles what it was called for: {progress:?}");
+                assert!(!again, "a tick must handle everything that is due: {progress:?}");
                 progress
             }
             82..90 => {
@@ -177,7 +177,7 @@ fn play(seed: u64, care: Care) -> Played {
     }
 }
 
-/// Whether `available` lists it; the target doesn't count.
+/// Whether `available` lists the selection, ignoring the target.
 fn lists(battle: &dyn Battle, seat: Seat, selection: &Selection) -> bool {
     battle.available(seat).iter().any(|listed| match (listed, selection) {
         (Selection::UseSkill { skill: a, .. }, Selection::UseSkill { skill: b, .. }) => a == b,
@@ -188,8 +188,8 @@ fn lists(battle: &dyn Battle, seat: Seat, selection: &Selection) -> bool {
 fn check_between_calls(battle: &dyn Battle, progress: &Progress, now_ms: u64) {
     assert_eq!(battle.progress(), *progress);
     let status = battle.look(Viewer::Observer).into_pets().unwrap().status;
-    assert_eq!(status == Status::On, !progress.pending.is_empty(), "somebody is waited for");
-    assert_eq!(status == Status::On, progress.wake_at.is_some(), "and not for ever");
+    assert_eq!(status == Status::On, !progress.pending.is_empty(), "a running battle waits for a player");
+    assert_eq!(status == Status::On, progress.wake_at.is_some(), "a running battle has a deadline");
     assert_eq!(status == Status::Ended, progress.result.is_some());
     for seat in Seat::BOTH {
         let available = battle.available(seat);
@@ -222,7 +222,7 @@ fn check_after_the_end(battle: &mut dyn Battle, clients: &mut Clients, input: u3
     assert_eq!((battle.progress(), clients.messages), (end, messages));
 }
 
-/// Names the battle that failed, so that it can be played alone.
+/// Prints the seed on a panic, so that the failing battle can be replayed on its own.
 struct Named(u64);
 
 impl Drop for Named {
@@ -236,7 +236,7 @@ impl Drop for Named {
 #[test]
 fn what_must_hold_holds_in_hundreds_of_battles() {
     let mut reasons = BTreeMap::<String, u32>::new();
-    // Patching JSON for every message is slow: each thread plays its part.
+    // Patching JSON for every message is slow, so the battles are split across threads.
     let threads = std::thread::available_parallelism().map_or(1, usize::from);
     let parts = std::thread::scope(|scope| {
         let part = |first| move || (first..BATTLES).step_by(threads).map(play_twice).collect();
@@ -248,7 +248,7 @@ fn what_must_hold_holds_in_hundreds_of_battles() {
     }
     println!("{reasons:?}");
     // A draw needs a skill that knocks its own user out, which the starter pack doesn't have.
-    assert_eq!(reasons.len(), 6, "every other end was met: {reasons:?}");
+    assert_eq!(reasons.len(), 6, "every other outcome occurred: {reasons:?}");
 }
 
 fn play_twice(seed: u64) -> Outcome {
@@ -267,7 +267,8 @@ fn sample_teams_fight_neither_too_short_nor_too_long() {
     assert!(fitting > 190, "{turns:?}");
 }
 
-/// Players who use the costliest skill they can, and sometimes switch.
+/// Plays a battle in which the players use a random affordable skill and occasionally switch. Returns the number of
+/// turns.
 fn sensible_battle(seed: u64) -> u32 {
     let mut chance = Chance(ChaCha8Rng::seed_from_u64(seed));
     let teams =

@@ -1,14 +1,14 @@
-//! Plays the battles written in `testscripts/`.
+//! Runs the battle scripts in `testscripts/`.
 //!
 //! | Command | Meaning |
 //! |---|---|
-//! | `battle A=<pets> B=<pets> [seed=] [turn_s=] [total_s=] [animation_max_ms=]` | sets up; a pet is `species[@hp][/skill+skill]`, `/-` has no skills |
-//! | `start`, `tick`, `leave A` | as the host calls them |
-//! | `A use <skill>`, `A switch <pet number>`, `A pass`, `A surrender` | a choice |
-//! | `animate A <expected ms>`, `end-animation <number>` | an animation |
-//! | `wait <ms>` | log time passes |
-//! | `available`, `timers`, `view A`, `check A <choice>` | asks |
-//! | `show A`, `show B`, `show observer`, `show none` | whose deltas are printed |
+//! | `battle A=<pets> B=<pets> [seed=] [turn_s=] [total_s=] [animation_max_ms=]` | sets up a battle; a pet is `species[@hp][/skill+skill]`, and `/-` means no skills |
+//! | `start`, `tick`, `leave A` | makes the same call as the host |
+//! | `A use <skill>`, `A switch <pet number>`, `A pass`, `A surrender` | submits a choice |
+//! | `animate A <expected ms>`, `end-animation <number>` | starts or ends an animation |
+//! | `wait <ms>` | advances log time |
+//! | `available`, `timers`, `view A`, `check A <choice>` | queries the battle |
+//! | `show A`, `show B`, `show observer`, `show none` | selects whose deltas are printed |
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -34,7 +34,7 @@ struct Fight {
     clients: Clients,
     now_ms: u64,
     input: u32,
-    /// Long ids and the short names that scripts use for them.
+    /// Maps ids to the short names that scripts use.
     names: BTreeMap<String, String>,
     animations: Vec<String>,
     shown: Option<usize>,
@@ -97,7 +97,7 @@ impl Fight {
         Ok((fight, output))
     }
 
-    /// Gives short names and says what they stand for.
+    /// Assigns short names to players, pets and skills, and returns a legend.
     fn name_everything(&mut self) -> String {
         let view = self.battle.look(Viewer::Observer).into_pets().unwrap();
         let mut output = String::new();
@@ -262,7 +262,7 @@ impl Fight {
                     Selection::SwitchPet { pet } => format!("switch {}", self.short(pet)),
                     Selection::DoNothing => "pass".to_owned(),
                     Selection::Surrender => "surrender".to_owned(),
-                    Selection::Own(_) => unreachable!("built-in rules offer pets' choices"),
+                    Selection::Own(_) => unreachable!("the built-in rules never offer scripted choices"),
                 })
                 .collect();
             format!("{seat}: {}\n", choices.join(", "))
@@ -287,7 +287,7 @@ fn seat(name: &str) -> Outcome<Seat> {
     found.ok_or_else(|| format!("no seat: {name}").into())
 }
 
-/// A pet of a team payload, out of `species[@hp][/skill+skill]`.
+/// Parses `species[@hp][/skill+skill]` into a pet of a team payload.
 fn pet(text: &str) -> Outcome<Value> {
     let (text, skills) =
         text.split_once('/').map_or((text, None), |(text, skills)| (text, Some(skills)));
@@ -314,7 +314,7 @@ fn scripts_play_as_written() {
     let mut paths: Vec<_> =
         std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
-    assert!(paths.len() > 8, "{folder} holds the scripts");
+    assert!(paths.len() > 8, "{folder} should contain the scripts");
     for path in paths {
         goldenscript::run(&mut Script::default(), &path).unwrap();
     }
