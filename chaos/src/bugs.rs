@@ -1,6 +1,8 @@
-//! Is it noticed? `chaos/bugs` has bugs as patches, and a server built with them has the one that its environment names. Each is
-//! given the faults that bring it to light, run after run with the next seed, until a promise that it breaks is seen to be
-//! broken. One that stays unseen is this suite's failure.
+//! Checks that the chaos suite detects planted bugs.
+//!
+//! `chaos/bugs` holds the bugs as patches, and a server built with them enables the one named in its environment. Each
+//! bug is run with the faults that expose it, using successive seeds, until a violation of one of its expected
+//! invariants is detected. An undetected bug is a failure of the suite.
 
 mod found;
 
@@ -20,32 +22,32 @@ use crate::report;
 use crate::run::{self, Order, Planting};
 use crate::workload::{Crowd, Temper};
 
-/// Runs of one bug. Some show in one run of three only.
+/// Maximum number of runs per bug. Some bugs show in only one run out of three.
 const RUNS_MAX: u64 = 10;
-/// Longest time for one run: a bug may keep it from its end.
+/// Timeout for one run, because a bug can prevent it from finishing.
 const RUN_MAX: Duration = Duration::from_secs(150);
-/// Who logs in and out: so many that a node which is cut off does not keep all of them waiting.
+/// Number of clients that log in and out. Large enough that a partitioned node does not block all of them.
 const TOKENS: u32 = 9;
-/// How many of them `--rotate` takes.
+/// Number of bugs that `--rotate` selects.
 const ROTATED: usize = 3;
 
-/// A bug, and how it is brought to light.
+/// A planted bug, and the faults that expose it.
 #[derive(Debug)]
 struct Planted {
-    /// What the server calls it.
+    /// The name by which the server enables it.
     name: &'static str,
     faults: &'static [Kind],
-    /// How long each of them lasts, milliseconds.
+    /// Duration of each fault, in milliseconds.
     holds_ms: u64,
-    /// Length of a run.
+    /// Duration of a run.
     seconds: u64,
-    /// The promises that it breaks: one of them must be seen to be broken.
+    /// The invariants that it violates. At least one violation must be detected.
     breaks: &'static [&'static str],
 }
 
 impl Planted {
-    /// How fighters behave. What comes after a battle's end is refused only if it is sent: whoever can't decide sends
-    /// it.
+    /// Returns the behaviour of the battle clients. The fencing bug only shows if inputs are sent after a battle has
+    /// ended, which clients that change their choice do.
     fn temper(&self) -> Temper {
         if self.name == "no-fencing-on-input" { Temper::wavering() } else { Temper::lively() }
     }
@@ -53,7 +55,7 @@ impl Planted {
 
 macro_rules! planted {
     ($($name:literal [$($fault:ident),*] $holds_ms:literal ms, $seconds:literal s: $($breaks:literal)*;)*) => {
-        /// All of them.
+        /// All planted bugs.
         const ALL: &[Planted] = &[$(Planted {
             name: $name,
             faults: &[$(Kind::$fault),*],
@@ -84,27 +86,27 @@ planted! {
 
 #[derive(Args, Clone)]
 pub(crate) struct BugsArgs {
-    /// Only these bugs, by name, with commas between.
+    /// Comma-separated names of the bugs to run.
     #[arg(long, value_delimiter = ',', conflicts_with = "rotate")]
     only: Vec<String>,
-    /// Three of them, which ones by this number; in a row of numbers all have their turn.
+    /// Run three bugs selected by this number; consecutive numbers cover all bugs.
     #[arg(long)]
     rotate: Option<u64>,
-    /// Plants nothing: the same runs must then break no promise, or the finds would prove nothing.
+    /// Control run with no bug enabled, which must violate no invariant.
     #[arg(long)]
     control: bool,
-    /// The seed of each bug's first run; later ones have the next.
+    /// Seed of each bug's first run; later runs increment it.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// The server binary, built by `make bugs`.
+    /// Server binary, built by `make bugs`.
     #[arg(long, env = "SERVERV2_BIN", default_value = "target/planted/serverv2")]
     server: PathBuf,
-    /// The folder of the table, and of the evidence of each bug.
+    /// Output directory for the results table and each bug's evidence.
     #[arg(long, default_value = "target/chaos/bugs")]
     out: PathBuf,
 }
 
-/// Hunts them, one after the other, and says which were seen.
+/// Runs the selected bugs in turn and reports which were detected.
 pub(crate) async fn hunt(args: &BugsArgs) -> Result<Verdict, Broken> {
     let mut hunted = Vec::new();
     for bug in chosen(args)? {
@@ -115,7 +117,7 @@ pub(crate) async fn hunt(args: &BugsArgs) -> Result<Verdict, Broken> {
     }
     let unseen = hunted.iter().filter(|one| one.seconds.is_none()).count();
     println!("\n{}", found::table(&hunted));
-    println!("{} of {} bugs were noticed", hunted.len() - unseen, hunted.len());
+    println!("{} of {} bugs were detected", hunted.len() - unseen, hunted.len());
     let is_well = if args.control { unseen == hunted.len() } else { unseen == 0 };
     Ok(if is_well { Verdict::Valid } else { Verdict::Invalid })
 }
@@ -128,7 +130,7 @@ fn chosen(args: &BugsArgs) -> Result<Vec<&'static Planted>, Broken> {
         return Ok(ALL.iter().collect());
     }
     let by_name = |name: &String| {
-        let unknown = || Broken::new("read --only", format!("no bug is called {name}"));
+        let unknown = || Broken::new("read --only", format!("unknown bug {name}"));
         ALL.iter().find(|bug| bug.name == name).ok_or_else(unknown)
     };
     args.only.iter().map(by_name).collect()
@@ -148,7 +150,7 @@ async fn hunt_one(args: &BugsArgs, bug: &'static Planted) -> Result<Hunted, Brok
         seconds: None,
         took: 0.0,
         seen_by: Vec::new(),
-        what: "nobody noticed".to_owned(),
+        what: "not detected".to_owned(),
     };
     let runs_max = if args.control { 1 } else { RUNS_MAX };
     while last.runs < runs_max && last.seconds.is_none() {
@@ -156,15 +158,15 @@ async fn hunt_one(args: &BugsArgs, bug: &'static Planted) -> Result<Hunted, Brok
         last.runs += 1;
         let order = order(args, bug, last.seed);
         println!("\n{} with seed {}", bug.name, last.seed);
-        // Whatever keeps a run from its end, what was written until then is judged.
+        // Check the recorded evidence even if the run did not finish.
         match tokio::time::timeout(RUN_MAX, run::run(&order)).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => println!("  the run ended early: {error}"),
-            Err(_) => println!("  the run did not end in time"),
+            Err(_) => println!("  the run timed out"),
         }
         look(args, &order.evidence, bug, &mut last)?;
         if last.seconds.is_none() && !args.control {
-            // Whoever asks why nobody noticed has all that there was to see.
+            // Write a full report, to help find out why the bug was not detected.
             report::make(&order.evidence)?;
         }
     }
@@ -197,14 +199,14 @@ fn order(args: &BugsArgs, bug: &'static Planted, seed: u64) -> Order {
     }
 }
 
-/// Which promises were seen to be broken, and when for the first time.
+/// Checks a run's evidence, and records which invariants were violated and when the first violation occurred.
 fn look(args: &BugsArgs, folder: &Path, bug: &Planted, hunted: &mut Hunted) -> Result<(), Broken> {
     let evidence = Evidence::read(folder)?;
     let is_there = evidence.logs.iter().flatten().any(|line| is_told(&line.text, bug));
     if is_there == args.control {
         return Err(Broken::new(
             "plant a bug",
-            "nodes do not say of it what they must: is the binary built with it?",
+            "the node logs do not show the expected state of the bug: was the binary built with it?",
         ));
     }
     let mut seen: Vec<_> = check::all(&evidence)
@@ -214,13 +216,13 @@ fn look(args: &BugsArgs, folder: &Path, bug: &Planted, hunted: &mut Hunted) -> R
             Some((bug.breaks.contains(&said.id), first, said.id, said.file, said.violations.len()))
         })
         .collect();
-    // Those that it was to break come first, and among them the earliest; an unknown time is late.
+    // Sort the bug's expected invariants first, then by time. Unknown times sort last.
     seen.sort_by_key(|(is_its, first, ..)| (!is_its, first.at.unwrap_or(u64::MAX)));
     for (is_its, first, id, file, count) in &seen {
-        println!("  {id}{} {count} times: {first}", if *is_its { "" } else { " (beside)" });
+        println!("  {id}{} violated {count} times: {first}", if *is_its { "" } else { " (beside)" });
         hunted.seen_by.push(format!("{id} {}", file.rsplit('/').next().unwrap_or(file)));
     }
-    // Of the control nothing may be seen at all.
+    // In a control run, any violation counts.
     if let Some((_, first, ..)) = seen.first().filter(|(is_its, ..)| *is_its || args.control) {
         hunted.seconds = Some(seconds(first.at.unwrap_or_else(|| evidence.end())));
         hunted.what = first.what.chars().take(200).collect();
@@ -241,7 +243,7 @@ mod tests {
     #[test]
     fn each_bug_breaks_promises_that_there_are_and_has_a_patch() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-        let patches = std::fs::read_dir(root.join("bugs")).expect("the patches are there");
+        let patches = std::fs::read_dir(root.join("bugs")).expect("the patch directory exists");
         let is_patch = |name: &std::ffi::OsString| name.to_string_lossy().ends_with(".patch");
         let known = patches.flatten().map(|patch| patch.file_name()).filter(is_patch).count();
         assert_eq!(known, ALL.len());
@@ -264,7 +266,7 @@ mod tests {
     #[test]
     fn the_page_lists_every_bug() {
         let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"));
-        let page = page.expect("the crate has a page");
+        let page = page.expect("the crate has a README");
         for bug in ALL {
             assert!(page.contains(&format!("| `{}` |", bug.name)), "{}", bug.name);
         }

@@ -1,8 +1,8 @@
-//! The promises, one file each, and what a run says about them.
+//! Invariant checks, one file each, and their results for a run.
 //!
-//! A check reads the evidence and nothing else. It says how many things it looked at: a promise about things
-//! that never occurred is not kept but unknown. What is not certain (no answer, a hole in what nodes told) is
-//! never held against the server.
+//! A check reads only the evidence. It reports how many items it examined, because an invariant that was never
+//! exercised is unknown rather than satisfied. Uncertain cases, such as a missing response or a gap in the node logs,
+//! never count as violations.
 
 mod clocks;
 mod games;
@@ -40,26 +40,26 @@ use crate::evidence::model::Rule;
 use crate::evidence::{Evidence, seconds};
 use crate::record::{Call, Nanos, Outcome};
 
-/// What a check found.
+/// Findings of a check.
 #[derive(Debug, Default)]
 pub(crate) struct Examined {
-    /// How many things it looked at.
+    /// Number of items examined.
     pub(crate) items: usize,
     pub(crate) violations: Vec<Violation>,
-    /// What could not be decided.
+    /// Cases that could not be decided.
     pub(crate) undecided: Vec<String>,
 }
 
-/// A promise that did not hold.
+/// A violation of an invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Violation {
-    /// When, nanoseconds of the run; where that is known.
+    /// Time since the start of the run in nanoseconds, if known.
     pub(crate) at: Option<Nanos>,
     pub(crate) what: String,
 }
 
 impl Examined {
-    /// One more thing was looked at.
+    /// Counts one more examined item.
     fn item(&mut self) {
         self.items += 1;
     }
@@ -68,7 +68,7 @@ impl Examined {
         self.violations.push(Violation { at: at.into(), what: what.into() });
     }
 
-    /// Breaches of the second opinion's rules.
+    /// Adds the violations of the given rules that the independent log replay found.
     fn breaches(&mut self, evidence: &Evidence, rules: &[Rule]) {
         for rule in rules {
             for breach in evidence.replay.of_rule(*rule) {
@@ -79,15 +79,15 @@ impl Examined {
     }
 }
 
-/// One promise.
+/// An invariant and its check.
 pub(crate) struct Check {
     pub(crate) id: &'static str,
     pub(crate) promise: &'static str,
-    /// The file that examines it.
+    /// The source file of the check.
     pub(crate) file: &'static str,
-    /// Faults made to break it.
+    /// Faults that are designed to violate it.
     pub(crate) provoked_by: &'static [&'static str],
-    /// Whether a run in which there was nothing to look at is worth less for it.
+    /// Whether the run is expected to exercise the invariant, so that having no items to examine weakens its result.
     pub(crate) wanted: fn(&Evidence) -> bool,
     pub(crate) examine: fn(&Evidence) -> Examined,
 }
@@ -118,7 +118,7 @@ fn with_parties(evidence: &Evidence) -> bool {
 
 macro_rules! checks {
     ($($id:literal $module:ident $wanted:ident $promise:literal [$($fault:literal),*];)*) => {
-        /// All of them.
+        /// All checks.
         pub(crate) const ALL: &[Check] = &[$(Check {
             id: $id,
             promise: $promise,
@@ -133,55 +133,55 @@ macro_rules! checks {
 checks! {
     "I1" i01_one_room always "a session has at most one live room"
         ["leader-in-minority", "kill-leader", "pause-leader-ten"];
-    "I2" i02_ticket_once always "a place in the queue leads to one match at most, and to none once it was given up"
+    "I2" i02_ticket_once always "a ticket leads to at most one match, and to none after it is cancelled"
         ["kill-leader", "pause-leader-double", "leader-in-minority"];
-    "I3" i03_room_ids always "a room's id is never used again"
+    "I3" i03_room_ids always "a room id is never reused"
         ["kill-all", "power-cut-all", "redis-flush", "clock-back"];
-    "I4" i04_nothing_lost always "what was acknowledged is there, on every node, also after all were killed"
+    "I4" i04_nothing_lost always "acknowledged writes are present on every node, even after all nodes are killed"
         ["kill-all", "power-cut-one", "power-cut-two", "power-cut-all", "torn-record", "disk-full", "fsync-error", "bit-flip"];
-    "I5" i05_match_whole of_a_group "a match is made for both or for nobody, and whoever is there is told"
+    "I5" i05_match_whole of_a_group "a match is created for both players or neither, and connected players are notified"
         ["kill-leader", "kill-any", "isolate", "bridge"];
-    "I6" i06_fenced always "nothing follows a battle's end, and no number of an input is given twice"
+    "I6" i06_fenced always "no input follows the end of a battle, and no input number is assigned twice"
         ["pause-leader-ten", "one-way-out", "leader-in-minority"];
-    "I7" i07_inputs always "an acknowledged choice is in the log, once"
+    "I7" i07_inputs always "an acknowledged choice is in the Raft log exactly once"
         ["kill-any", "kill-all", "power-cut-all", "slow-fsync"];
-    "I8" i08_revocation always "a token that was given up counts on no node"
+    "I8" i08_revocation always "a revoked token is invalid on every node"
         ["redis-kill", "redis-flush", "redis-pause", "isolate", "one-way-in", "pause-any", "clock-back", "clock-ahead",
          "clock-fast", "membership"];
-    "I9" i09_mirror with_redis "the mirror in Redis does not go back, and is whole again soon"
+    "I9" i09_mirror with_redis "the Redis mirror never regresses, and is rebuilt promptly"
         ["redis-flush", "redis-kill", "redis-cut", "redis-maxmemory", "pause-leader-double"];
-    "I10" i10_fresh_reads always "who asks is told what was acknowledged before"
+    "I10" i10_fresh_reads always "reads reflect all previously acknowledged writes"
         ["pause-leader-double", "leader-in-minority", "bridge", "leader-transfer"];
-    "I11" i11_one_story always "a battle's message of one number is the same for everybody, and none is missing"
+    "I11" i11_one_story always "all clients receive the same battle message for a sequence number, with no gaps"
         ["bridge", "flapping", "kill-any", "pause-any"];
-    "I12" i12_raft always "a term's lead goes to higher ids only, one entry at an index; terms and votes don't go back"
+    "I12" i12_raft always "within a term, leadership only moves to higher ids; each index has one entry; terms and votes never regress"
         ["power-cut-one", "power-cut-two", "fsync-error", "flapping", "clock-ahead", "clock-fast",
          "membership"];
-    "I13" i13_same_answer always "a request that is repeated gets the answer of the first time, and happens once"
+    "I13" i13_same_answer always "a repeated request gets the original reply and is applied once"
         ["kill-leader", "kill-all", "rolling-restart"];
-    "I14" i14_alive always "a healed cluster serves at once; nobody waits for ever; nothing panics or grows without end"
+    "I14" i14_alive always "a healed cluster serves promptly; no request hangs; nothing panics or grows without bound"
         ["slow-link", "narrow-link", "slow-fsync", "rolling-restart", "flapping", "membership"];
-    "I15" i15_deterministic of_a_group "all nodes say the same of each entry"
+    "I15" i15_deterministic of_a_group "all nodes produce the same result for each entry"
         ["kill-any", "power-cut-one", "torn-record", "rolling-restart", "bit-flip"];
-    "I16" i16_alone alone "a node that is alone loses nothing either"
+    "I16" i16_alone alone "a single node loses no acknowledged writes"
         ["kill-any", "power-cut-one", "torn-record", "fsync-error", "disk-full"];
-    "I17" i17_ratings by_built_in_rules "each battle counts once for the ratings of its players, on every node"
+    "I17" i17_ratings by_built_in_rules "each battle affects its players' ratings exactly once, on every node"
         ["kill-leader", "kill-all", "power-cut-all", "rolling-restart", "bit-flip"];
-    "I18" i18_parties with_parties "a private room has one host, and what was acknowledged there is in the log"
+    "I18" i18_parties with_parties "a private room has one host, and its acknowledged operations are in the Raft log"
         ["kill-leader", "leader-in-minority", "pause-leader-ten", "kill-all"];
-    "I19" i19_hidden by_built_in_rules "nobody is shown of a battle what he may not know"
+    "I19" i19_hidden by_built_in_rules "no client receives battle information that is hidden from it"
         ["kill-any", "rolling-restart", "isolate"];
-    "W" witness always "what was acknowledged has a place in the log, and the places are in the order of time"
+    "W" witness always "acknowledged operations appear in the Raft log in an order consistent with real time"
         ["kill-leader", "leader-in-minority", "pause-leader-ten"];
 }
 
-/// What a run says about one promise.
+/// Result of one invariant check for a run.
 #[derive(Debug, Serialize)]
 pub(crate) struct Said {
     pub(crate) id: &'static str,
     pub(crate) promise: &'static str,
     pub(crate) file: &'static str,
-    /// Faults made to break it, and how often each happened.
+    /// The faults that are designed to violate it, and how often each was injected.
     pub(crate) provoked: Vec<(&'static str, usize)>,
     pub(crate) items: usize,
     pub(crate) violations: Vec<Violation>,
@@ -189,7 +189,7 @@ pub(crate) struct Said {
     pub(crate) wanted: bool,
 }
 
-/// Examines all of them.
+/// Runs all checks.
 pub(crate) fn all(evidence: &Evidence) -> Vec<Said> {
     let say = |check: &Check| {
         let Examined { items, mut violations, undecided } = (check.examine)(evidence);
@@ -223,12 +223,12 @@ pub(crate) mod tests {
     use crate::faults::Kind;
     use crate::record::Line;
 
-    /// What a check says of some lines of a history.
+    /// Runs a check on the given history lines and returns its violations.
     pub(crate) fn examined(
         examine: fn(&Evidence) -> Examined,
         lines: &[serde_json::Value],
     ) -> Vec<String> {
-        let lines = lines.iter().map(|line| serde_json::from_value(line.clone()).expect("a line"));
+        let lines = lines.iter().map(|line| serde_json::from_value(line.clone()).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect::<Vec<Line>>());
         evidence.understand();
         examine(&evidence).violations.into_iter().map(|violation| violation.what).collect()
@@ -249,14 +249,14 @@ pub(crate) mod tests {
     #[test]
     fn the_page_lists_every_promise_as_it_is() {
         let page = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md"));
-        let page = page.expect("the crate has a page");
+        let page = page.expect("the crate has a README");
         for check in ALL {
             let faults: Vec<String> =
                 check.provoked_by.iter().map(|it| format!("`{it}`")).collect();
             let file = check.file.rsplit('/').next().unwrap_or_default();
             let row =
                 format!("| {} | {} | `{file}` | {} |", check.id, check.promise, faults.join(", "));
-            assert!(page.contains(&row), "the page lacks the row\n{row}");
+            assert!(page.contains(&row), "the README lacks the row\n{row}");
         }
     }
 }

@@ -1,17 +1,16 @@
-//! Part of I12: a wall clock that is set makes nobody stand for election. Time-outs count on clocks that nobody
-//! can set.
+//! Part of I12: changing a wall clock must not trigger an election, because timeouts use monotonic clocks.
 //!
-//! On a machine that is short of time there are elections without any fault. Where there were such, nothing can be
-//! said about those that came soon after a clock was set.
+//! An overloaded host causes elections without any fault. If a run has such elections, those that follow a clock change
+//! are inconclusive.
 
 use super::Examined;
 use crate::evidence::{Evidence, Fault};
 use crate::faults::Effect;
 use crate::record::Nanos;
 
-/// So long after another fault of nodes, or of their network, an election may be its doing.
+/// An election within this time after another node or network fault may have been caused by that fault.
 const AFTERMATH: Nanos = 5_000_000_000;
-/// So long after a clock was set an election may be its doing.
+/// An election within this time after a clock change may have been caused by the change.
 const DOING: Nanos = 1_000_000_000;
 
 pub(super) fn elect_nobody(evidence: &Evidence, examined: &mut Examined) {
@@ -21,7 +20,7 @@ pub(super) fn elect_nobody(evidence: &Evidence, examined: &mut Examined) {
     examined.items += setting.len();
     let (mut suspects, mut term) = (Vec::new(), None);
     let mut has_some_without_reason = false;
-    // What is there while a cluster forms, or after all were killed, is no news.
+    // Ignore elections while the cluster forms and after all nodes were killed.
     let (Some(from), Some(to)) = (evidence.phase("faults"), evidence.phase("healed")) else {
         return;
     };
@@ -45,7 +44,7 @@ pub(super) fn elect_nobody(evidence: &Evidence, examined: &mut Examined) {
     }
     for (at, fault, term) in suspects.into_iter().filter(|_| !has_some_without_reason) {
         let (kind, nodes) = (&fault.kind, fault.nodes.join(", "));
-        examined.violation(at, format!("{kind} of node {nodes} brought term {term}"));
+        examined.violation(at, format!("{kind} on node {nodes} caused an election for term {term}"));
     }
 }
 
@@ -72,7 +71,7 @@ mod tests {
     }
 
     fn violations(lines: &[Value]) -> usize {
-        let lines = lines.iter().map(|line| serde_json::from_value(line.clone()).expect("a line"));
+        let lines = lines.iter().map(|line| serde_json::from_value(line.clone()).expect("a valid history line"));
         let evidence = Evidence::of_lines(lines.collect::<Vec<Line>>());
         let mut examined = Examined::default();
         elect_nobody(&evidence, &mut examined);
@@ -88,9 +87,9 @@ mod tests {
     #[test]
     fn an_election_that_a_clock_has_made_is_noticed() {
         let fault = fault(1, "clock-back", 10);
-        assert_eq!(says(&[&fault, &[term(9, 3), term(14, 4)]]), 0, "long afterwards");
+        assert_eq!(says(&[&fault, &[term(9, 3), term(14, 4)]]), 0, "long after the fault");
         assert_eq!(says(&[&fault, &[term(9, 3), term(11, 4)]]), 1);
-        assert_eq!(says(&[&fault, &[term(9, 3), term(13, 4)]]), 1, "when it was set right");
+        assert_eq!(says(&[&fault, &[term(9, 3), term(13, 4)]]), 1, "when the clock was reset");
     }
 
     #[test]

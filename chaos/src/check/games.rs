@@ -1,11 +1,11 @@
-//! Games that are played by turns: which one each battle was, as far as it is known.
+//! Determines which game each battle used, as far as it is known, in runs that rotate between games.
 
 use crate::evidence::model::Room;
 use crate::evidence::{Evidence, Op};
 use crate::record::{Call, Nanos, Outcome};
 
-/// Games of which no battle was on when a node was broken, or its network: a run that was to break something tells
-/// nothing of them.
+/// Returns the games that had no battle in progress when a node or network fault began. A run with faults says nothing
+/// about them.
 pub(super) fn spared(evidence: &Evidence) -> Vec<&str> {
     let broken = evidence.faults.iter().filter(|fault| fault.is_of_nodes());
     let broken = broken.filter(|fault| fault.outcome == Outcome::Installed);
@@ -22,7 +22,7 @@ pub(super) fn spared(evidence: &Evidence) -> Vec<&str> {
     games.filter(|game| !broken.is_empty() && !was_hit(game)).collect()
 }
 
-/// What new battles were at this moment.
+/// Returns the game that new battles used at the given time.
 fn game_at(evidence: &Evidence, at: Nanos) -> &str {
     let known = switches(evidence).filter(|(_, op)| op.returned <= at).last();
     known.map_or_else(|| evidence.head.games.first().map_or("", String::as_str), |(game, _)| game)
@@ -35,8 +35,8 @@ fn switches(evidence: &Evidence) -> impl Iterator<Item = (&str, &Op)> {
     })
 }
 
-/// Whether a player of this room had queued for the game before: its rules have let his team pass, and those of the battle
-/// may be unable to begin with it.
+/// Whether a player in this room queued under the previous game. The team was then validated by that game's rules, and
+/// the battle's rules may be unable to start with it.
 pub(super) fn has_other_team(evidence: &Evidence, room: &Room) -> bool {
     let Some(opened) = evidence.ledger.first_told.get(&room.opened) else { return true };
     room.players.iter().any(|of| {
@@ -66,7 +66,7 @@ mod tests {
                 json!({"ev": "fault-begins", "t": broken, "fault": 1, "kind": "kill-any", "lane": "nodes", "nodes": ["1"]}),
                 json!({"ev": "fault-ends", "t": broken + 1, "fault": 1, "outcome": "installed"}),
             ];
-            let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a line"));
+            let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
             let mut evidence = Evidence::of_lines(lines.collect());
             let told = [
                 (10, "room-opened r A=ann B=bob home=n1"),
@@ -78,7 +78,7 @@ mod tests {
             spared(&evidence).into_iter().map(str::to_owned).collect::<Vec<_>>()
         };
         assert_eq!(says(20), ["showdown"]);
-        assert_eq!(says(45), ["harbour", "showdown"], "no battle was on");
+        assert_eq!(says(45), ["harbour", "showdown"], "no battle was in progress");
         assert_eq!(says(80), ["harbour"]);
     }
 }

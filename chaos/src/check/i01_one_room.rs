@@ -1,4 +1,4 @@
-//! I1: a session has at most one live room, at every index of the log and in what its client is told.
+//! I1: a session has at most one live room, both at every log index and in the events that its client receives.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Who was told of a room is told of its end before he is told of another one, over one connection.
+/// On one connection, a room must be closed before the client is matched into another.
 fn told(evidence: &Evidence, examined: &mut Examined) {
     let mut sits: BTreeMap<&str, &str> = BTreeMap::new();
     for hearing in &evidence.heard {
@@ -23,7 +23,7 @@ fn told(evidence: &Evidence, examined: &mut Examined) {
                 let before = sits.insert(&hearing.socket, room);
                 if let Some(before) = before.filter(|before| before != room) {
                     let who = hearing.key();
-                    let what = format!("{who} was told of {room} and still sits in {before}");
+                    let what = format!("{who} was matched into {room} while still in {before}");
                     examined.violation(hearing.at, what);
                 }
             }

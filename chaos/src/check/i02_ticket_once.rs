@@ -1,7 +1,7 @@
-//! I2: a place in the queue leads to one match at most, and to none once it was given up.
+//! I2: a ticket leads to at most one match, and to none after it is cancelled.
 //!
-//! By the log: only who has a ticket is matched, and that takes it. From outside: each session is a small
-//! object (idle, queued, in a room) whose operations must have an order in which all of them make sense.
+//! In the Raft log, only a session with a ticket is matched, and the match consumes the ticket. From the client's side,
+//! each session is modelled as a small object (idle, queued, in a room) whose history must be linearizable.
 
 use porcupine_rs::{Model, Operation};
 
@@ -17,7 +17,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined.breaches(evidence, &[Rule::TicketOnce]);
     let meets_in_private = |op: &&Op| matches!(op.call, Call::Party { .. });
     for (key, session) in sessions(evidence) {
-        // Who fights there has not queued.
+        // Players in private rooms are matched without queueing.
         if session.ops.iter().any(meets_in_private) {
             continue;
         }
@@ -26,25 +26,25 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Where a session is.
+/// State of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Place {
     Idle,
     Queued,
     In(usize),
-    /// In a room, and with a place in the queue for afterwards.
+    /// In a room, and queued for the next match.
     InAndQueued(usize),
 }
 
-/// What happens to it.
+/// An operation on a session.
 #[derive(Clone, Copy, Debug)]
 enum Step {
     Join,
-    /// One that may not have happened.
+    /// A join with an unknown outcome.
     MaybeJoin,
     Cancel,
     MaybeCancel,
-    /// Its connection was lost: its ticket may go, now or later.
+    /// The connection was lost, so the ticket may be removed at any later time.
     Lost,
     Matched(usize),
     Closed(usize),
@@ -83,7 +83,7 @@ impl Model for Queue {
     }
 }
 
-/// Rooms that a session has been in.
+/// Bit set of the rooms that a session has been in.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct Rooms(u64);
 
@@ -97,7 +97,7 @@ impl Rooms {
     }
 }
 
-/// The same, if it happened at all.
+/// Returns the variant of the operation that has an unknown outcome.
 fn maybe(step: Step) -> Step {
     match step {
         Step::Join => Step::MaybeJoin,
@@ -106,13 +106,13 @@ fn maybe(step: Step) -> Step {
     }
 }
 
-/// More rooms than this in one session are not told apart; none has so many.
+/// Maximum number of rooms tracked per session. No session reaches it.
 const ROOMS_MAX: usize = 63;
 
 fn history(session: &Session<'_>) -> Vec<Operation<Queue>> {
     let mut history: Vec<Operation<Queue>> = Vec::new();
     let mut rooms: Vec<&str> = Vec::new();
-    // The same request is one operation, however often it was sent.
+    // Retries of a request are identified by its request id.
     let mut seen = std::collections::BTreeMap::new();
     for op in &session.ops {
         let step = match (&op.call, op.class) {
@@ -124,8 +124,8 @@ fn history(session: &Session<'_>) -> Vec<Operation<Queue>> {
         };
         let request = op.call.request().unwrap_or_default();
         match seen.get(request) {
-            // Its first try counts from when it was sent until somebody said that it happened. If that is long
-            // after, a lost connection may have undone it, and the retry did it anew: it may have been both.
+            // The first attempt spans from its invocation to its confirmation. If that takes long, a lost connection
+            // may have undone it and the retry may have applied it again, so both may have taken effect.
             Some(()) => history.push(operation(op, maybe(step), false)),
             None => {
                 seen.insert(request, ());
@@ -140,7 +140,7 @@ fn history(session: &Session<'_>) -> Vec<Operation<Queue>> {
                 if rooms.contains(&room.as_str()) || rooms.len() >= ROOMS_MAX {
                     continue;
                 }
-                // It happened some time since the session first asked for it.
+                // The match happened at some time since the session's first operation.
                 let from = session.ops.first().map_or(0, |op| op.invoked);
                 history.push(between(0, from, at, Step::Matched(rooms.len())));
                 rooms.push(room);
@@ -188,14 +188,14 @@ mod tests {
         let join = op(1, "join", 10, 20);
         assert_eq!(says(&[&join, &[matched(30, "r")]]), 0);
         assert_eq!(says(&[&join, &[matched(30, "r"), matched(40, "s")]]), 1);
-        assert_eq!(says(&[&[matched(30, "r")]]), 1, "nobody asked for it");
+        assert_eq!(says(&[&[matched(30, "r")]]), 1, "the session never joined the queue");
     }
 
     #[test]
     fn who_cancelled_before_he_was_matched_is_not_matched() {
         let (join, cancel, again) =
             (op(1, "join", 10, 20), op(2, "cancel", 30, 40), op(3, "join", 50, 60));
-        // The match may have come before the cancelling, and was only heard of later.
+        // The match may have happened before the cancellation and been delivered later.
         assert_eq!(says(&[&join, &cancel, &[matched(70, "r")]]), 0);
         assert_eq!(says(&[&join, &cancel, &again, &[matched(70, "r")]]), 0);
         assert_eq!(says(&[&join, &cancel, &[matched(70, "r"), matched(80, "s")]]), 1);

@@ -1,4 +1,4 @@
-//! I3: a room's id is never used again: in the log once, and at the clients with one pair of players.
+//! I3: a room id is never reused. It is opened once in the Raft log, and clients see it with only one pair of players.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,7 +17,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
             pair.sort_unstable();
             let known = pairs.entry(room).or_default();
             if known.insert(pair) && known.len() > 1 {
-                examined.violation(hearing.at, format!("{room} is the room of {known:?}"));
+                examined.violation(hearing.at, format!("{room} was assigned to several pairs: {known:?}"));
             }
         }
     }

@@ -1,5 +1,5 @@
-//! I4: what was acknowledged is there. Every acknowledged guest is known at the end, on the nodes that were
-//! asked, and once more after all nodes were killed; every acknowledged join has its entry.
+//! I4: acknowledged writes are not lost. Every acknowledged guest exists on the queried nodes at the end of the run,
+//! and again after all nodes were killed. Every acknowledged join has a log entry.
 
 use std::collections::BTreeSet;
 
@@ -27,26 +27,26 @@ pub(super) fn guests(evidence: &Evidence, examined: &mut Examined) {
             "404" => {
                 let (item, node) = (&found.item, found.node + 1);
                 let what =
-                    format!("guest {item} was acknowledged and node {node} does not know him");
+                    format!("guest {item} was acknowledged but is missing on node {node}");
                 examined.violation(found.at, what);
             }
             "no answer" => {
                 let why =
-                    format!("node {} did not say whether it knows {}", found.node + 1, found.item);
+                    format!("node {} did not respond to the query for {}", found.node + 1, found.item);
                 examined.undecided.push(why);
             }
             _ => {}
         }
     }
-    // Those of the last duel are made after the last question.
+    // The guests of the final battle are created after the last query.
     let since = evidence.phase("final-reads").unwrap_or_default();
     let early = evidence.ops.iter().filter(|op| op.is_ok() && op.returned < since);
     for op in early.filter(|op| matches!(op.call, Call::Guest { .. })) {
         if let Some(player) = op.out["player"].as_str().filter(|player| !asked.contains(player)) {
-            examined.undecided.push(format!("nobody was asked about guest {player}"));
+            examined.undecided.push(format!("no node was queried for guest {player}"));
         }
     }
-    debug_assert!(made.len() >= asked.len(), "only who was made is asked about");
+    debug_assert!(made.len() >= asked.len(), "only created guests are queried");
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
-//! I5: a match is made for both or for nobody; no client is told of one that the log does not have; whoever is
-//! connected long enough afterwards is told within that time, over the connection itself: to be told only when
-//! asking is not to be told.
+//! I5: a match is created for both players or neither, and no client is notified of a match that is not in the Raft
+//! log. A client that stays connected long enough is notified in that time by an event on its connection; learning of
+//! the match only by polling does not count.
 
 use std::collections::BTreeSet;
 
@@ -10,9 +10,9 @@ use crate::evidence::model::Rule;
 use crate::evidence::{Evidence, Hearing, Op, seconds};
 use crate::record::{Call, Heard, Nanos};
 
-/// How long somebody must have been connected, over one connection, to have been told.
+/// How long a client must stay on one connection for a notification to be required.
 const TOLD_WITHIN: Nanos = 5_000_000_000;
-/// A word that comes later than this is none.
+/// A notification later than this counts as missing.
 const TOO_LATE: Nanos = 10_000_000_000;
 
 pub(super) fn examine(evidence: &Evidence) -> Examined {
@@ -31,14 +31,14 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Rooms that clients know and the log does not.
+/// Finds rooms that clients were notified of but that do not match the Raft log.
 fn phantoms(evidence: &Evidence, examined: &mut Examined) {
     let has_holes = !evidence.ledger.holes.is_empty();
     for hearing in &evidence.heard {
         let Heard::Matched { room, opponent } = &hearing.heard else { continue };
         let Some(known) = evidence.replay.rooms.get(room) else {
             if !has_holes {
-                let what = format!("{} was told of {room}, which no node has", hearing.key());
+                let what = format!("{} was notified of {room}, which no node has", hearing.key());
                 examined.violation(hearing.at, what);
             }
             continue;
@@ -46,13 +46,13 @@ fn phantoms(evidence: &Evidence, examined: &mut Examined) {
         let is_theirs =
             [&hearing.player, opponent].into_iter().all(|it| known.players.contains(it));
         if known.players.len() == 2 && !is_theirs {
-            let what = format!("{room} is {:?}'s and {} was told so", known.players, hearing.key());
+            let what = format!("{room} belongs to {:?}, but {} was notified of it", known.players, hearing.key());
             examined.violation(hearing.at, what);
         }
     }
 }
 
-/// A session that was connected long enough to hear of its match, and did not hear of it in that time.
+/// Reports a session that was connected long enough to be notified of its match, but was not notified in time.
 fn told(
     evidence: &Evidence,
     session: &Session<'_>,
@@ -67,14 +67,14 @@ fn told(
     let untold = connections(session).into_iter().any(|(from, to)| {
         let since = from.max(calm);
         let due = since.saturating_add(TOLD_WITHIN);
-        // Who waits for an answer meanwhile listens to nothing else.
+        // A test client does not process events while it waits for a response.
         let listens = || session.ops.iter().all(|op| op.invoked > due || op.returned < due);
         to > due && knows_at.is_none_or(|at| at > since.saturating_add(TOO_LATE)) && listens()
     });
     if untold {
         let what = knows_at.map_or_else(
-            || "never told".to_owned(),
-            |at| format!("told {:.1} s later only", seconds(at.saturating_sub(*made))),
+            || "never notified".to_owned(),
+            |at| format!("notified only {:.1} s later", seconds(at.saturating_sub(*made))),
         );
         examined.violation(*made, format!("{key} was matched in {room} and {what}"));
     }
@@ -90,8 +90,8 @@ fn is_about(heard: &Heard, room: &str) -> bool {
     }
 }
 
-/// The first moment not before `at` at which nothing kept nodes from each other. Redis has no part in this: a match
-/// is told by the log.
+/// Returns the first time at or after `at` from which no node or network fault interfered. Redis faults are ignored,
+/// because match notifications come from the Raft log.
 fn last_fault_before_calm(evidence: &Evidence, at: Nanos) -> Nanos {
     let mut calm = at;
     let of_nodes = evidence.faults.iter().filter(|fault| fault.is_of_nodes());
@@ -105,13 +105,14 @@ fn last_fault_before_calm(evidence: &Evidence, at: Nanos) -> Nanos {
     calm
 }
 
-/// When the session was connected. A connection lasts to its end, or to the next one, which takes its place.
+/// Returns the intervals in which the session was connected. A connection lasts until it closes or the next one
+/// replaces it.
 fn connections(session: &Session<'_>) -> Vec<(Nanos, Nanos)> {
     let is_connect = |op: &&&Op| matches!(op.call, Call::Connect { .. }) && op.is_ok();
     let opened = session.ops.iter().filter(is_connect);
     let sockets: BTreeSet<(Nanos, &str)> =
         opened.filter_map(|op| Some((op.returned, op.out["socket"].as_str()?))).collect();
-    // Who says nothing more has left without a word.
+    // Without a disconnect event, assume that the client left after its last operation.
     let last_word = session.ops.iter().map(|op| op.returned).filter(|at| *at != Nanos::MAX).max();
     let until = |from: Nanos, socket: &str| {
         let is_end = |it: &&&Hearing| it.socket == socket && matches!(it.heard, Heard::Gone { .. });
@@ -153,11 +154,11 @@ mod tests {
                "socket": "x", "what": "matched", "room": "r", "opponent": "bob"})
     }
 
-    /// Ann joins in the second second and is matched in the third.
+    /// Returns the violations of a history in which Ann joins at 2 s and is matched at 3 s.
     fn says(parts: &[&[Value]]) -> Vec<String> {
         let (connect, join) = (op(1, "connect", 1), op(2, "join", 2));
         let lines = [&connect[..], &join[..], &parts.concat()].concat();
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a line"));
+        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect());
         let told = [
             "ticket-added ann:1",
@@ -175,18 +176,18 @@ mod tests {
     #[test]
     fn who_is_there_is_told_and_in_time() {
         let still_there = op(3, "state", 12);
-        assert_eq!(says(&[]), [""; 0], "nobody knows how long she was there");
+        assert_eq!(says(&[]), [""; 0], "it is unknown how long Ann stayed connected");
         assert_eq!(says(&[&[matched(4)], &still_there]), [""; 0]);
         assert_eq!(
             says(&[&still_there, &[matched(12)]]),
             [""; 0],
-            "who is busy may be slow to tell"
+            "a busy node may notify late"
         );
-        assert_eq!(says(&[&still_there]), ["ann:1 was matched in r and never told"]);
+        assert_eq!(says(&[&still_there]), ["ann:1 was matched in r and never notified"]);
         let late = says(&[&still_there, &[matched(20)], &op(4, "state", 21)]);
-        assert_eq!(late, ["ann:1 was matched in r and told 17.0 s later only"]);
+        assert_eq!(late, ["ann:1 was matched in r and notified only 17.0 s later"]);
         let back = op(5, "connect", 6);
-        assert_eq!(says(&[&back, &op(3, "state", 10)]), [""; 0], "each was there for a short time");
+        assert_eq!(says(&[&back, &op(3, "state", 10)]), [""; 0], "each connection was short");
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! I6: nothing follows a battle's end, and no number of an input is given twice: a leader or a home that was
-//! paused, cut off or deposed adds nothing to what others went on with.
+//! I6: no input follows the end of a battle, and no input number is assigned twice. A leader or coordinator that was
+//! paused, partitioned or deposed cannot add to a battle that has continued without it.
 
 use super::Examined;
 use crate::evidence::Evidence;

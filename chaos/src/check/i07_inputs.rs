@@ -1,8 +1,8 @@
-//! I7: an acknowledged choice is in the log, once, in the room for which it was made.
+//! I7: an acknowledged choice is in the Raft log exactly once, in the room that it was made for.
 //!
-//! Each choice is followed by its request: the node that got it says which proposal it became, and all nodes
-//! say which entry that proposal is in. A repeated request has no proposal of its own where the first one was
-//! known; then the first one's counts.
+//! Each choice is traced by its request: the receiving node logs which proposal it became, and all nodes log which
+//! entry contains that proposal. A retry has no proposal of its own if the node knew the first attempt, in which case
+//! the first proposal is used.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     let mut examined = Examined::default();
     let places = Places::of(evidence);
     let inputs = evidence.replay.choices();
-    // All tries of one choice.
+    // All attempts of each choice.
     let mut choices: BTreeMap<(&str, &str), Vec<_>> = BTreeMap::new();
     for op in &evidence.ops {
         if let Call::Submit { player, request, .. } = &op.call {
@@ -35,11 +35,11 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
             [] if places.may_be_missing(evidence, tries) => {}
             [] => examined.violation(ok.returned, format!("{} is in no room's inputs", ok.told())),
             [Choice { room: of, number, .. }] => {
-                let what = format!("{} was for {room} and is #{number} of {of}", ok.told());
+                let what = format!("{} was for {room} but is input #{number} of {of}", ok.told());
                 examined.violation(ok.returned, what);
             }
             several => {
-                let what = format!("{} is there several times: {several:?}", ok.told());
+                let what = format!("{} appears several times: {several:?}", ok.told());
                 examined.violation(ok.returned, what);
             }
         }
@@ -56,8 +56,8 @@ pub(super) mod tests {
     use crate::record::Line;
     use crate::record::log::Written;
 
-    /// What a check says of one choice for the room `r`, which was sent twice, as two entries. Nodes tell these inputs of
-    /// each of them.
+    /// Runs a check on one choice for room `r` that was sent twice and became two entries. `entries` holds the inputs
+    /// that the nodes log for each entry.
     pub(in super::super) fn says(
         examine: fn(&Evidence) -> Examined,
         entries: [&[&str]; 2],
@@ -83,12 +83,12 @@ pub(super) mod tests {
             log.extend(inputs.iter().map(|input| line(1, place, input)));
         }
         log.push(line(1, 3, "session-closed q:s"));
-        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a line"));
+        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect());
         evidence.logs = vec![log];
         evidence.understand();
         let examined = examine(&evidence);
-        assert_eq!(examined.items, 1, "the choice is looked at");
+        assert_eq!(examined.items, 1, "the choice is examined");
         examined.violations.into_iter().map(|violation| violation.what).collect()
     }
 

@@ -1,8 +1,8 @@
-//! I8: a token that was given up counts on no node, from the moment at which the logout was acknowledged.
+//! I8: a revoked token is invalid on every node from the moment that the logout is acknowledged.
 //!
-//! Each node may learn of a logout at its own moment, but before the logout is acknowledged: so for each token
-//! and node there is a register, live and then revoked for ever, which must be linearizable. That also forbids a
-//! node to forget what it knew.
+//! Nodes may learn of a logout at different times, but all before it is acknowledged. Each pair of token and node is
+//! therefore modelled as a register that goes from valid to permanently revoked, and its history must be linearizable.
+//! This also forbids a node from forgetting a revocation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,15 +28,15 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
         let nodes: BTreeSet<usize> = ops.iter().map(|op| op.node).collect();
         for node in nodes {
             let history: Vec<_> = ops.iter().filter_map(|op| seen_at(node, op)).collect();
-            let key = format!("token of {family} at node {}", node + 1);
+            let key = format!("token of {family} on node {}", node + 1);
             check::<Token>(&key, &history, &mut examined);
         }
     }
     examined
 }
 
-/// Of the logouts that may not have happened the first one stands for all: it could have happened wherever another one
-/// did, and the others may come behind everything else. Else the search would try all their orders.
+/// Keeps only the first of the logouts with an unknown outcome. It can be linearized wherever any of the others could,
+/// and they can be ordered last. Otherwise the search would try all their permutations.
 fn leave_first_unsure(ops: &mut Vec<&Op>) {
     let is_unsure = |op: &Op| matches!(op.call, Call::Logout { .. }) && op.class == Class::Info;
     let first = ops.iter().filter(|op| is_unsure(op)).min_by_key(|op| op.invoked).map(|op| op.id);
@@ -46,7 +46,7 @@ fn leave_first_unsure(ops: &mut Vec<&Op>) {
 #[derive(Clone, Copy, Debug)]
 enum Deed {
     Revoke,
-    /// One that may not have happened.
+    /// A revocation with an unknown outcome.
     MaybeRevoke,
     Counts(bool),
 }
@@ -55,7 +55,7 @@ enum Deed {
 struct Token;
 
 impl Model for Token {
-    /// Whether it is revoked.
+    /// Whether the token is revoked.
     type State = bool;
     type Op = Deed;
     type Metadata = ();
@@ -72,12 +72,12 @@ impl Model for Token {
     }
 }
 
-/// A deed as it concerns this node; a logout concerns all.
+/// Converts an operation for the given node's history. A logout belongs to every node's history.
 fn seen_at(node: usize, op: &Op) -> Option<Operation<Token>> {
     match (&op.call, op.class) {
         (Call::Logout { .. }, Class::Ok) => Some(operation(op, Deed::Revoke, true)),
         (Call::Logout { .. }, Class::Info) => Some(operation(op, Deed::MaybeRevoke, false)),
-        // Who connects by a token is let in if it counts.
+        // Connecting with a token succeeds only if the token is valid.
         (Call::Verify { .. } | Call::Enter { .. }, Class::Ok) if op.node == node => {
             let counts = op.out["counts"].as_bool().unwrap_or(true);
             Some(operation(op, Deed::Counts(counts), true))
@@ -113,7 +113,7 @@ mod tests {
     fn a_token_that_counts_after_an_acknowledged_logout_is_noticed_on_any_node() {
         let logout = op(1, 0, "logout", "ok", 100, &Value::Null);
         for node in 0..3 {
-            assert_eq!(says(&[logout.clone(), verify(2, node, 105, true)]), 0, "at the same time");
+            assert_eq!(says(&[logout.clone(), verify(2, node, 105, true)]), 0, "concurrent with the logout");
             assert_eq!(says(&[logout.clone(), verify(2, node, 200, false)]), 0);
             assert_eq!(says(&[logout.clone(), verify(2, node, 200, true)]), 1);
         }

@@ -1,5 +1,5 @@
-//! I9: the mirror in Redis does not go back as long as nobody empties it, and at the end it is as far as the log
-//! and shows the same queue.
+//! I9: the Redis mirror never regresses unless Redis is emptied. At the end of the run it has caught up with the Raft
+//! log and shows the same queue.
 
 use super::Examined;
 use crate::evidence::Evidence;
@@ -16,11 +16,11 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
                 fault.has(Effect::Empties) && fault.begins <= seen.at && fault.ends >= since
             });
             if cluster != seen.cluster {
-                let what = format!("the mirror of {cluster} became one of {}", seen.cluster);
+                let what = format!("the mirror changed from cluster {cluster} to {}", seen.cluster);
                 examined.violation(seen.at, what);
             } else if seen.applied < applied && !emptied {
                 examined
-                    .violation(seen.at, format!("it went from {applied} back to {}", seen.applied));
+                    .violation(seen.at, format!("the mirror regressed from {applied} to {}", seen.applied));
             }
         }
         highest = Some((&seen.cluster, seen.applied, seen.asked));
@@ -29,7 +29,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
         match found.about.as_str() {
             "mirror-alike" => examined.item(),
             "mirror-differs" => {
-                examined.violation(found.at, format!("it is not whole in time: {}", found.answer));
+                examined.violation(found.at, format!("the mirror did not catch up in time: {}", found.answer));
             }
             _ => {}
         }
@@ -57,7 +57,7 @@ mod tests {
             json!({"ev": "fault-ends", "t": 4, "fault": 1, "outcome": "installed"}),
         ];
         assert_eq!(examined(examine, &[&flush[..], &[seen(1, 5), seen(9, 4)]].concat()), [""; 0]);
-        // An answer may come when Redis is empty already, and tell how it was before.
+        // A response can arrive after Redis was emptied and still show the earlier state.
         let mut late = seen(5, 5);
         assert_eq!(examined(examine, &[&flush[..], &[late.clone(), seen(9, 4)]].concat()).len(), 1);
         late["asked"] = 2.into();

@@ -1,9 +1,10 @@
-//! I10: who asks is told what was acknowledged before. A player's name is a register that must be
-//! linearizable, whichever nodes are asked; and a player's view of his battle is not older than what he was
-//! told over the same connection.
+//! I10: reads reflect all previously acknowledged writes. A player's name is a register that must be linearizable
+//! across all nodes. A player's view of their battle is never older than the messages already received on the same
+//! connection.
 //!
-//! A node that can't reach a majority, or no leader in time, says a known player's name as it knows it: such answers
-//! say nothing. None is told after a fault, while leaders change, and after half a second.
+//! A node that cannot reach a majority or the leader in time returns a known player's name from its local state. Such
+//! reads may be stale, so the check skips reads during or soon after a fault, reads during a leader change, and reads
+//! that took 500 ms or longer.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -18,9 +19,9 @@ use crate::record::{Call, Class, Heard, Nanos};
 
 /// How long after a fault a node may still be unable to reach a majority.
 const AFTERMATH: Nanos = 3_000_000_000;
-/// From then on a node that has not heard from the leader says what it knows.
+/// Time after which a node that has not reached the leader falls back to a local read.
 const PATIENCE: Nanos = 500_000_000;
-/// Faults that keep no node from a majority.
+/// Faults that do not prevent any node from reaching a majority.
 const HARMLESS: [&str; 4] = [
     Kind::RedisKill.name(),
     Kind::RedisFlush.name(),
@@ -45,7 +46,7 @@ enum Deed {
 struct Name;
 
 impl Model for Name {
-    /// The name, once it is known: what a guest is called at first is not.
+    /// The name, once observed. A guest's initial name is unknown.
     type State = Option<String>;
     type Op = Deed;
     type Metadata = ();
@@ -68,7 +69,7 @@ impl Model for Name {
 fn names(evidence: &Evidence, examined: &mut Examined) {
     let mut players: BTreeMap<&str, Vec<Operation<Name>>> = BTreeMap::new();
     let unsettled = unsettled(evidence);
-    // The tries of one request are one deed: from the first one's sending to the first answer.
+    // All attempts of a request form one operation, from the first invocation to the first success.
     let mut renames: BTreeMap<(&str, &str), Op> = BTreeMap::new();
     for op in &evidence.ops {
         match &op.call {
@@ -97,7 +98,8 @@ fn names(evidence: &Evidence, examined: &mut Examined) {
     }
 }
 
-/// When some node saw leaders change, or had none: without a fault, a machine that has no time does that.
+/// Returns the intervals in which some node saw a leader change or had no leader. An overloaded host causes these
+/// without any fault.
 fn unsettled(evidence: &Evidence) -> Vec<Range<Nanos>> {
     let mut last: BTreeMap<usize, (Nanos, u64, Option<u64>)> = BTreeMap::new();
     let mut unsettled = Vec::new();
@@ -111,7 +113,7 @@ fn unsettled(evidence: &Evidence) -> Vec<Range<Nanos>> {
     unsettled
 }
 
-/// Whether nothing kept a node from a majority while it was asked.
+/// Whether the node could reach a majority throughout the read.
 fn had_majority(evidence: &Evidence, unsettled: &[Range<Nanos>], op: &Op) -> bool {
     let was_unsettled =
         unsettled.iter().any(|when| when.start <= op.returned && op.invoked <= when.end);
@@ -126,12 +128,12 @@ fn had_majority(evidence: &Evidence, unsettled: &[Range<Nanos>], op: &Op) -> boo
 }
 
 fn views(evidence: &Evidence, examined: &mut Examined) {
-    // The number of the last message that each connection was told.
+    // Times and sequence numbers of the battle messages that each connection received.
     let mut told: BTreeMap<&str, Vec<(Nanos, i64)>> = BTreeMap::new();
     for hearing in &evidence.heard {
         let sequence = match hearing.heard {
             Heard::Battle { sequence, .. } => sequence,
-            // Friends fight again over the same connection, and the next battle has numbers of its own.
+            // A rematch uses the same connection, and its sequence numbers start again.
             Heard::RoomClosed { .. } => -1,
             _ => continue,
         };
@@ -146,7 +148,7 @@ fn views(evidence: &Evidence, examined: &mut Examined) {
         examined.item();
         if let Some(before) = before.filter(|before| *before > sequence) {
             let what =
-                format!("{} shows message {sequence}, and {before} was told before", op.told());
+                format!("{} returned the state at message {sequence}, but message {before} was already received", op.told());
             examined.violation(op.invoked, what);
         }
     }
@@ -175,12 +177,12 @@ mod tests {
         assert_eq!(
             examined(examine, &with(op(3, "name", 35, 60, "a"))),
             [""; 0],
-            "at the same time"
+            "concurrent with the rename"
         );
         let stale = with(op(3, "name", 50, 60, "a"));
         assert_eq!(examined(examine, &stale).len(), 1);
         let late = with(op(3, "name", 50, 50 + PATIENCE, "a"));
-        assert_eq!(examined(examine, &late), [""; 0], "the leader was not heard in time");
+        assert_eq!(examined(examine, &late), [""; 0], "the leader was not reached in time");
         let status = |t: u64, term: u64| {
             json!({"ev": "sample", "t": t, "node": 0,
                 "ready": true, "leader": 1, "term": term, "vote": {"term": term, "node": 1},

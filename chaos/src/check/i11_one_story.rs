@@ -1,7 +1,7 @@
-//! I11: a battle's message of one number is the same for everybody who is told it, on whichever node and
-//! however often; over one connection none is missing and none comes twice; everybody is told the same winner.
+//! I11: a battle message with a given sequence number is identical for every recipient, on every node and on every
+//! delivery. A connection has no gaps or duplicates, and all recipients see the same winner.
 //!
-//! Who has come back is told first, once more, how the last skills ended. He hears nothing else that begins so.
+//! The one exception is that a reconnected player first receives the latest `SKILL_USE_END` messages again.
 
 use std::collections::BTreeMap;
 
@@ -27,12 +27,12 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
                 let (a, b) = (other.key(), hearing.key());
                 let (here, there) = (other.node + 1, hearing.node + 1);
                 let what = format!(
-                    "message {sequence} of {room} ({kind}) is one for {a} at node {here}, another one for {b} at node {there}"
+                    "message {sequence} of {room} ({kind}) differs between {a} on node {here} and {b} on node {there}"
                 );
                 examined.violation(hearing.at, what);
             }
         }
-        // Who comes back is told first how the last skills ended: he may have missed just that.
+        // A reconnected player first receives the latest `SKILL_USE_END` messages, which they may have missed.
         let is_again = || resumed.get(hearing.socket.as_str()).is_some_and(|at| hearing.at < *at);
         if kind == "SKILL_USE_END" && is_again() {
             continue;
@@ -40,7 +40,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
         let before = last.insert((&hearing.socket, room), *sequence);
         if let Some(before) = before.filter(|before| before + 1 != *sequence) {
             let who = hearing.key();
-            let what = format!("{who} was told message {sequence} of {room} after {before}");
+            let what = format!("{who} received message {sequence} of {room} after {before}");
             examined.violation(hearing.at, what);
         }
     }
@@ -50,7 +50,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// When each connection was told how the battle stands to which its player has come back.
+/// Returns the time at which each reconnected connection first received its battle's state.
 fn resumed(evidence: &Evidence) -> BTreeMap<&str, Nanos> {
     let mut first = BTreeMap::new();
     for hearing in evidence.heard.iter().filter(|it| matches!(it.heard, Heard::Resumed { .. })) {
@@ -76,7 +76,7 @@ mod tests {
     fn two_stories_a_gap_and_a_repeat_are_noticed() {
         let says = |lines: &[Value]| examined(examine, lines).len();
         assert_eq!(says(&[told("x", 1, "a"), told("x", 2, "b"), told("y", 1, "a")]), 0);
-        assert_eq!(says(&[told("x", 7, "a"), told("x", 8, "b")]), 0, "who comes late begins late");
+        assert_eq!(says(&[told("x", 7, "a"), told("x", 8, "b")]), 0, "a late joiner starts at a later number");
         assert_eq!(says(&[told("x", 1, "a"), told("y", 1, "b")]), 1);
         assert_eq!(says(&[told("x", 1, "a"), told("x", 3, "c")]), 1);
         assert_eq!(says(&[told("x", 1, "a"), told("x", 1, "a")]), 1);

@@ -1,5 +1,6 @@
-//! I12: one entry at an index; the lead and a vote go to a higher term, or to a higher id in their term. Terms and
-//! votes do not go back, also not over a restart; what was committed and applied does not within one life.
+//! I12: each index has one entry. Leadership and votes only move to a higher term, or to a higher node id within a
+//! term. Terms and votes never regress, even across a restart. The commit and applied indexes never regress within one
+//! process.
 
 use std::collections::BTreeMap;
 
@@ -20,8 +21,8 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Leaders are known by term and id: in a term one with a higher id may take over, and nobody goes back to the
-/// former one. Several nodes may hear of that one after the other.
+/// Leaders are identified by term and node id. Within a term, a node with a higher id may take over, and no node
+/// returns to the earlier leader. Nodes may learn of the change at different times.
 fn leaders(evidence: &Evidence, examined: &mut Examined) {
     let mut followed: BTreeMap<(usize, u64), u64> = BTreeMap::new();
     for (at, node, status) in &evidence.samples {
@@ -48,7 +49,7 @@ fn monotone(evidence: &Evidence, node: usize, examined: &mut Examined) {
     let mut before: Option<(Nanos, &Status)> = None;
     let of_node = evidence.samples.iter().filter(|(_, of, _)| *of == node);
     for (at, _, status) in of_node {
-        // A wiped folder is a new node's, which has promised nothing.
+        // A wiped directory belongs to a new node, which has no earlier votes.
         let is_new = before
             .is_some_and(|(since, _)| evidence.wiped(node, *at) != evidence.wiped(node, since));
         if is_new {
@@ -56,7 +57,7 @@ fn monotone(evidence: &Evidence, node: usize, examined: &mut Examined) {
             before = None;
         }
         let vote = votes.entry(status.vote.term).or_insert(status.vote);
-        // Of two candidates of one term the one with the higher id takes the votes that the other one had.
+        // Of two candidates in one term, the one with the higher id may take the other's votes.
         let is_taken_over = status.vote.node >= vote.node;
         let former = std::mem::replace(vote, status.vote);
         if !is_taken_over {
@@ -76,7 +77,7 @@ fn monotone(evidence: &Evidence, node: usize, examined: &mut Examined) {
                         || was.committed > is.committed
                         || was.applied > is.applied));
             if falls {
-                let what = format!("node {} went back from {was:?} to {is:?}", node + 1);
+                let what = format!("node {} regressed from {was:?} to {is:?}", node + 1);
                 examined.violation(*at, what);
             }
         }
@@ -101,7 +102,7 @@ fn numbers(status: &Status) -> Numbers {
     }
 }
 
-/// The entry at an index has one term, and terms grow with indexes.
+/// Checks that each index has one term, and that terms do not decrease with the index.
 fn terms_of_entries(evidence: &Evidence, examined: &mut Examined) {
     let mut last = 0;
     for (index, told) in &evidence.ledger.agreed {
@@ -109,7 +110,7 @@ fn terms_of_entries(evidence: &Evidence, examined: &mut Examined) {
         let terms = told.iter().map(|said| said.term);
         let (Some(low), Some(high)) = (terms.clone().min(), terms.max()) else { continue };
         if low != high || low < last {
-            examined.violation(at, format!("at index {index} terms {low} to {high}, after {last}"));
+            examined.violation(at, format!("index {index} has terms {low} to {high}, after term {last}"));
         }
         last = last.max(high);
     }
@@ -141,27 +142,27 @@ mod tests {
         assert_eq!(
             says(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 2, 1, 2, 5)]),
             0,
-            "a higher id leads"
+            "a higher id takes over"
         );
         let stale = [sample(1, 0, 2, 1, 2, 5), sample(2, 1, 1, 1, 1, 5), sample(3, 1, 2, 1, 2, 5)];
-        assert_eq!(says(&stale), 0, "another node hears of it later");
-        assert_eq!(says(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 1, 1, 2, 5)]), 1, "back again");
+        assert_eq!(says(&stale), 0, "another node learns of it later");
+        assert_eq!(says(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 1, 1, 2, 5)]), 1, "return to the earlier leader");
         assert_eq!(
             says(&[sample(1, 0, 2, 1, 2, 5), sample(2, 0, 2, 1, 1, 5)]),
             1,
-            "a vote goes back"
+            "a vote regresses"
         );
         assert_eq!(says(&[sample(1, 0, 2, 1, 1, 5), sample(2, 0, 2, 1, 2, 5)]), 0, "a higher id");
-        assert_eq!(says(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 1, 1, 1, 4)]), 1, "a step back");
+        assert_eq!(says(&[sample(1, 0, 1, 1, 1, 5), sample(2, 0, 1, 1, 1, 4)]), 1, "an index regresses");
         let restart =
             json!({"ev": "node", "t": 2, "node": 0, "life": "started", "number": 2, "pid": 1});
         let late = [sample(1, 0, 1, 1, 1, 5), restart, sample(3, 0, 1, 1, 1, 4)];
-        assert_eq!(says(&late), 0, "a new process begins at its snapshot");
+        assert_eq!(says(&late), 0, "a new process starts at its snapshot");
         let wiped = json!({"ev": "node", "t": 2, "node": 0, "life": "replaced", "id": 4});
         let forgets = |life: &[Value]| {
             says(&[&[sample(1, 0, 1, 5, 1, 5)], life, &[sample(3, 0, 1, 4, 1, 4)]].concat())
         };
-        assert_eq!(forgets(&[]), 1, "it forgets a vote");
-        assert_eq!(forgets(&[wiped]), 0, "it is another node");
+        assert_eq!(forgets(&[]), 1, "the node forgets a vote");
+        assert_eq!(forgets(&[wiped]), 0, "it is a different node");
     }
 }

@@ -1,5 +1,5 @@
-//! I13: a request that is repeated, through whichever node, gets the answer of the first time, and happens once:
-//! one entry of the log at most puts its effects into the world.
+//! I13: a request that is repeated through any node gets the original reply and is applied once: at most one log entry
+//! has its effects.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
         if let [first, rest @ ..] = answered.as_slice() {
             for other in rest.iter().filter(|other| other.out != first.out) {
                 let what = format!(
-                    "{} was answered {}, and {} {}",
+                    "{} returned {}, but {} returned {}",
                     first.told(),
                     first.out,
                     other.told(),
@@ -41,7 +41,8 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// A join may be done anew after a lost connection has undone it, so only choices are counted.
+/// Checks that a request was applied at most once. Only choices are counted, because a join may be applied again after
+/// a lost connection has undone it.
 fn once(
     choices: &BTreeMap<&str, Vec<Choice<'_>>>,
     places: &Places<'_>,
@@ -51,7 +52,7 @@ fn once(
     if !tries.iter().any(|op| matches!(op.call, Call::Submit { .. }) && op.class != Class::Fail) {
         return;
     }
-    // An entry that repeats a choice tells of none, though it may tell of deadlines that passed in it.
+    // An entry with a duplicate choice logs no choice, though it may log deadlines that expired in it.
     let of_request =
         |request| choices.get(request).into_iter().flatten().map(|choice| choice.index);
     let requests = tries.iter().filter_map(|op| places.request(op));
@@ -59,12 +60,12 @@ fn once(
     entries.sort_unstable();
     entries.dedup();
     if entries.len() > 1 {
-        let what = format!("{} is in the log at {entries:?}", tries[0].told());
+        let what = format!("{} is in the Raft log at {entries:?}", tries[0].told());
         examined.violation(tries[0].invoked, what);
     }
 }
 
-/// Within which a request's id is known.
+/// Returns the scope within which a request id is unique.
 fn scope(call: &Call) -> String {
     match call {
         Call::Rename { player, .. }
