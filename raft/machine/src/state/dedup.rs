@@ -1,18 +1,16 @@
-//! Exactly once: answers that were given, so that a request that comes again is answered, not applied.
+//! Request deduplication: caches replies so that a retried request gets its original reply and is applied exactly once.
 //!
-//! Two memories, because there are two kinds of retry:
+//! There are two caches, one for each kind of retry:
 //!
-//! * **Windows.** A node asks again with the same [`RequestId`] when a leader change swallowed the
-//!   answer. The window holds every answer, refusals too, from the lowest sequence that the node
-//!   still waits for; below it a late copy is refused (`StaleRequest`). A window belongs to one
-//!   incarnation and is at most [`ANSWERS_PER_NODE_MAX`] long; a request beyond that is refused
-//!   (`WindowFull`) and leaves no trace.
-//! * **Client keys.** A client asks again, perhaps through another node, with the id it chose
-//!   itself. Only successes are remembered: a refusal changed nothing, so the client may try again
-//!   with the same id. So may one whose join was undone by the loss of its connection: it retries
-//!   just because of that loss, and must not be told that it is queued. The same id with another
-//!   command is refused (`KeyReused`). Bounded by scope, by number of scopes and by
-//!   [`CLIENT_KEY_MS`] of log time.
+//! * **Windows.** A node retries with the same [`RequestId`] when a leader change loses the reply. Its window holds
+//!   every reply, including rejections, from the lowest sequence number that the node still waits for. A late duplicate
+//!   below that is rejected (`StaleRequest`). A window belongs to one incarnation and holds at most
+//!   [`ANSWERS_PER_NODE_MAX`] replies; a request beyond that is rejected (`WindowFull`) and not cached.
+//! * **Client keys.** A client retries with an id that it chose itself, possibly through another node. Only successes
+//!   are cached: a rejection changed nothing, so the client may retry with the same id. The same applies to a join that
+//!   was undone by a lost connection: the client retries because of that loss, and a cached reply would wrongly report
+//!   it as queued. Reusing an id for a different command is rejected (`KeyReused`). The cache is bounded per scope, by
+//!   the number of scopes and by [`CLIENT_KEY_MS`] of log time.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -29,41 +27,41 @@ use crate::limits::{
 
 type Outcome = Result<Reply, Rejection>;
 
-/// States that a node will never ask again for a sequence below `lowest_open`: answers below it are
-/// forgotten, and a late copy of such a request is refused instead of applied twice.
+/// Declares that a node will never retry a sequence number below `lowest_open`. Replies below it are dropped, and a
+/// late duplicate of such a request is rejected instead of being applied twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Floor {
-    /// Whose window.
+    /// The node that owns the window.
     pub node: NodeId,
-    /// Of which process start; another incarnation's floor is ignored.
+    /// The node's incarnation. A floor from another incarnation is ignored.
     pub incarnation: Incarnation,
-    /// Lowest sequence still unanswered at that node.
+    /// Lowest sequence number for which the node still awaits a reply.
     pub lowest_open: u64,
 }
 
-/// A client-chosen request id and whose it is.
+/// A client-chosen request id with its scope.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct ScopedKey {
-    /// Ids of different scopes never meet.
+    /// The scope. Ids in different scopes never collide.
     pub scope: KeyScope,
-    /// As sent by the client.
+    /// The id as sent by the client.
     pub key: ClientKey,
 }
 
-/// Whose client-chosen request ids.
+/// Namespace of client-chosen request ids.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum KeyScope {
-    /// A player's.
+    /// A player.
     Player(PlayerId),
-    /// A client's that has no player yet (`create-guest`), by its address.
+    /// The IP address of a client that has no player yet (`create-guest`).
     Address(Arc<str>),
 }
 
-/// Answers to requests, by node.
+/// Cached replies, by node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Windows(BTreeMap<NodeId, Window>);
 
-/// Answers to the requests of one process.
+/// Cached replies to the requests of one process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Window {
     incarnation: Incarnation,
@@ -72,13 +70,13 @@ struct Window {
 }
 
 impl Windows {
-    /// Forgets a former process of this node; from here on answers to this one are kept.
+    /// Starts an empty window for this incarnation, replacing that of the node's previous process.
     pub(crate) fn open(&mut self, node: NodeId, incarnation: Incarnation) {
         let window = Window { incarnation, lowest_open: 0, answers: BTreeMap::new() };
         self.0.insert(node, window);
     }
 
-    /// Forgets a node that no longer counts; whatever it asks is refused before it comes here.
+    /// Removes the window of a dead node. Its requests are rejected before they reach deduplication.
     pub(crate) fn close(&mut self, node: NodeId) {
         self.0.remove(&node);
     }
@@ -93,7 +91,7 @@ impl Windows {
         }
     }
 
-    /// What to say to this request without applying it, if anything.
+    /// Returns the result for a request that must not be applied: its cached reply or a rejection.
     pub(crate) fn answer(&self, request: RequestId) -> Option<Outcome> {
         let window = self.0.get(&request.node)?;
         if window.incarnation != request.incarnation {
@@ -123,16 +121,16 @@ impl Windows {
     }
 }
 
-/// Answers to requests with a client's own id, by whose id it is.
+/// Cached replies to requests with a client-chosen id, by scope.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClientKeys {
     scopes: BTreeMap<KeyScope, VecDeque<Remembered>>,
-    /// When each scope was last added to: the first is the next to be forgotten.
+    /// Index of scopes by their latest insertion. The first is evicted next.
     #[serde(skip)]
     newest: BTreeSet<(LogTime, KeyScope)>,
 }
 
-/// One answer; oldest first in its scope.
+/// A cached reply. Each scope stores them oldest first.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Remembered {
     key: ClientKey,
@@ -142,13 +140,14 @@ struct Remembered {
 }
 
 impl ClientKeys {
-    /// What to say to a request with this id without applying it, if anything.
+    /// Returns the result for a request that must not be applied: its cached reply, or `KeyReused` if the command
+    /// differs.
     pub(crate) fn answer(&self, key: &ScopedKey, kind: u8, now: LogTime) -> Option<Outcome> {
         let found = self.find(key, now)?;
         Some(if found.kind == kind { Ok(found.reply.clone()) } else { Err(Rejection::KeyReused) })
     }
 
-    /// The answer that was given under this id, whatever was asked.
+    /// Returns the reply cached under this id, whatever the command was.
     pub(crate) fn answered(&self, key: &ScopedKey, now: LogTime) -> Option<&Reply> {
         self.find(key, now).map(|found| &found.reply)
     }
@@ -174,7 +173,7 @@ impl ClientKeys {
         self.newest.insert((now, scope));
     }
 
-    /// What was done under this id is undone: it may be used again.
+    /// Removes an id whose command was undone, so that it can be used again.
     pub(crate) fn forget(&mut self, key: &ScopedKey) {
         let scope = bounded(&key.scope);
         let Some(list) = self.scopes.get_mut(&scope) else { return };
@@ -189,7 +188,7 @@ impl ClientKeys {
         }
     }
 
-    /// Forgets scopes with nothing fresh in them, and the oldest ones of more than `max`.
+    /// Evicts scopes whose entries have all expired, and the oldest scopes beyond `max`.
     fn forget_old(&mut self, now: LogTime, max: usize) {
         while let Some((at, _)) = self.newest.first() {
             let stale = now.ms_since(*at) >= CLIENT_KEY_MS;

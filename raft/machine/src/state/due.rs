@@ -1,8 +1,8 @@
-//! What happens by itself when log time passes: the end of graces, the end of overaged rooms, the
-//! removal of ended rooms and of suspended tickets, the end of token families, revocations and parties.
+//! Actions scheduled by log time: the expiry of grace periods, rooms, suspended tickets, token families, revocations
+//! and private rooms, and the removal of ended rooms.
 //!
-//! The set is derived from tickets, rooms and tokens, and rebuilt after a restore. Things due at the same
-//! time happen in the order of [`Due`]; none of them makes another one due at once.
+//! The schedule is derived from the rest of the state and rebuilt after a restore. Actions with the same deadline run
+//! in the order of [`Due`]. No action schedules another that is due immediately.
 
 use std::collections::BTreeSet;
 
@@ -12,26 +12,26 @@ use crate::ids::{FamilyId, PartyCode, RoomId, Seat, SessionKey};
 use crate::input::LeaveReason;
 use crate::limits::ROOM_AGE_MAX_MS;
 
-/// One thing that will happen.
+/// A scheduled action.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Due {
-    /// The grace of a lost seat ends.
+    /// The grace period of a lost seat expires.
     Grace(RoomId, Seat),
-    /// A live room has become too old.
+    /// A live room reaches the maximum age.
     RoomAge(RoomId),
-    /// An ended room has lingered long enough.
+    /// An ended room is removed.
     RoomRemoval(RoomId),
-    /// A suspended ticket's session has not come back.
+    /// A suspended ticket is dropped because its session has not returned.
     TicketDrop(SessionKey),
-    /// No token of a family can be valid any more.
+    /// All tokens of a family have expired.
     FamilyEnd(FamilyId),
-    /// No token of a revoked family can be valid any more.
+    /// All tokens of a revoked family have expired.
     RevocationEnd(FamilyId),
-    /// Nothing has happened in a party for long.
+    /// An idle private room expires.
     PartyEnd(PartyCode),
 }
 
-/// All that will happen, by time.
+/// All scheduled actions, ordered by deadline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct DueSet(BTreeSet<(LogTime, Due)>);
 
@@ -57,7 +57,7 @@ impl DueSet {
 }
 
 impl Machine {
-    /// Lets everything happen that is due by now.
+    /// Runs all actions that are due, then pairs tickets.
     pub(crate) fn happen_due(&mut self, turn: &mut Turn<'_>) {
         while let Some(due) = self.due.take(turn.now) {
             match due {
@@ -75,7 +75,7 @@ impl Machine {
         self.pair(turn);
     }
 
-    /// Derives the set from tickets, rooms and tokens, as it would have grown with them.
+    /// Rebuilds the schedule from tickets, tokens, private rooms and rooms.
     pub(crate) fn rebuild_due(&mut self) {
         self.due = DueSet::default();
         for (session, drop_at) in self.queue.suspended() {

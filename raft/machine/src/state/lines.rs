@@ -1,7 +1,7 @@
-//! The queue by lines, from behaviour level 5 on: one for each rule set ([`crate::lines`]).
+//! Matchmaking with one queue per rule set ([`crate::lines`]), from feature level 5 on.
 //!
-//! Each ticket says when it is to be looked at next. That is part of the state, so all nodes look at the same tickets at
-//! the same places of the log, whatever one of them has restored meanwhile.
+//! Each ticket stores the time of its next search for an opponent. This is replicated state, so all nodes run the same
+//! searches at the same Raft log positions, even if some of them have restored a snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,24 +20,24 @@ use crate::lines::{Found, Line, May, Terms, Waiter, Waiting};
 use crate::ratings::{RATING_START, RatingsView};
 use crate::records::Records;
 
-/// What stands beside tickets. Stored beside the machine: the first version of snapshots has no place for it.
+/// Per-rule-set queue state of all tickets. Serialized separately because snapshot version 1 has no field for it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lines {
     stands: BTreeMap<SessionKey, Stand>,
-    /// Who can be paired.
+    /// Tickets that can be paired, by rule set.
     #[serde(skip)]
     waiting: BTreeMap<RuleSetId, Waiting>,
-    /// When whoever can be paired is looked at next, by his place.
+    /// Scheduled searches, as (time, ticket position).
     #[serde(skip)]
     looks: BTreeSet<(LogTime, u64)>,
 }
 
-/// A ticket's place in a line.
+/// A ticket's entry in its rule set's queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Stand {
     pub(crate) line: Line,
     pub(crate) rating: u32,
-    /// `None`: not before somebody else comes.
+    /// Time of the next search; `None` if the ticket waits for another player to join.
     look_at: Option<LogTime>,
 }
 
@@ -58,12 +58,13 @@ impl Lines {
         self.stands.insert(session.clone(), Stand { line, rating, look_at: None });
     }
 
-    /// A ticket that was held is gone.
+    /// Removes the entry of a ticket that has already been excluded from pairing.
     pub(crate) fn forget(&mut self, session: &SessionKey) {
         self.stands.remove(session);
     }
 
-    /// A ticket can be paired. `news`: it could not before, so it is looked at now.
+    /// Makes a ticket available for pairing. `news` is the time for a new search if the ticket has just become
+    /// available; `None` keeps its scheduled search.
     fn admit(&mut self, session: &SessionKey, place: u64, since: LogTime, news: Option<LogTime>) {
         let Some(stand) = self.stands.get_mut(session) else { return };
         let waiting = self.waiting.entry(stand.line.rule_set.clone()).or_default();
@@ -75,7 +76,7 @@ impl Lines {
         self.looks.extend(stand.look_at.map(|at| (at, place)));
     }
 
-    /// A ticket can't be paired. If it leaves only two players behind, says who of them came first.
+    /// Excludes a ticket from pairing. If that leaves exactly two players, returns the one who arrived first.
     fn hold(&mut self, session: &SessionKey, place: u64) -> Option<PlayerId> {
         let stand = self.stands.get_mut(session)?;
         if let Some(at) = stand.look_at.take() {
@@ -91,7 +92,7 @@ impl Lines {
         first.filter(|_| has_left && are_two)
     }
 
-    /// A ticket that can be paired is looked at then.
+    /// Sets or clears the time of a pairable ticket's next search.
     fn look_again(&mut self, session: &SessionKey, place: u64, at: Option<LogTime>) {
         let Some(stand) = self.stands.get_mut(session) else { return };
         if let Some(before) = std::mem::replace(&mut stand.look_at, at) {
@@ -104,19 +105,21 @@ impl Lines {
         self.looks.first().is_some_and(|(at, _)| *at <= now)
     }
 
-    /// The place that is looked at now; [`Self::look_again`] says when it is next.
+    /// Removes the earliest search and returns its ticket's position. Use [`Self::look_again`] to schedule the next
+    /// one.
     fn take_due(&mut self) -> Option<u64> {
         self.looks.pop_first().map(|(_, place)| place)
     }
 
-    /// The first look that is still to come: those that are due wait for something else than time.
+    /// Returns the time of the earliest future search. Searches that are already due are blocked by something other
+    /// than time.
     pub(crate) fn next_look(&self, now: LogTime) -> Option<LogTime> {
         self.looks.range((now.plus_ms(1), 0)..).next().map(|(at, _)| *at)
     }
 }
 
 impl Machine {
-    /// From here on tickets stand in lines.
+    /// Migrates all tickets to per-rule-set queues.
     pub(crate) fn form_lines(&mut self) {
         self.leave_old_queue();
         let tickets: Vec<SessionKey> = self.queue.iter().map(|(key, _)| key.clone()).collect();
@@ -126,7 +129,8 @@ impl Machine {
         }
     }
 
-    /// Whether a ticket whose session is free can be paired, and in its line it is; `news`: since now.
+    /// Updates whether a ticket can be paired: it must be free and below its queue's limit on concurrent battles. If
+    /// `news` is set, a ticket that becomes pairable searches immediately.
     pub(super) fn refresh_in_line(&mut self, session: &SessionKey, is_free: bool, news: bool) {
         let Some(Ticket { place, at, .. }) = self.queue.get(session) else { return };
         let (place, since) = (*place, *at);
@@ -143,15 +147,16 @@ impl Machine {
         }
     }
 
-    /// A ticket can't be paired. Two who are left may just have fought each other, and have waited for somebody else.
+    /// Excludes a ticket from pairing. If only two players remain, searches again, because their rematch may have been
+    /// delayed in favour of other opponents.
     pub(super) fn hold_in_line(&mut self, session: &SessionKey, place: u64) {
         if let Some(left) = self.queue.lines.hold(session, place) {
             self.look_anew(left);
         }
     }
 
-    /// A battle of this player has ended: his other tickets get the rating that he has now, and look for a partner
-    /// anew, for he has met somebody else since.
+    /// Updates a player's other tickets after a battle ends. They get the new rating and search again, because the
+    /// player's last opponent has changed.
     pub(super) fn renew_tickets_of(&mut self, records: &dyn Records, player: PlayerId) {
         let tickets = self.places_of(player);
         for (session, place) in &tickets {
@@ -167,7 +172,8 @@ impl Machine {
         self.queue.of_player(player).map(|(key, ticket)| (key.clone(), ticket.place)).collect()
     }
 
-    /// Whoever stands in a line looks for a partner anew: there may be one who was not allowed before.
+    /// Schedules an immediate search for a player's pairable tickets, because a previously excluded opponent may now be
+    /// allowed.
     pub(crate) fn look_anew(&mut self, player: PlayerId) {
         let now = self.now;
         for (session, place) in self.places_of(player) {
@@ -179,7 +185,7 @@ impl Machine {
         }
     }
 
-    /// Makes rooms until nobody is due who finds a partner, or there are too many rooms.
+    /// Runs the searches that are due and creates rooms, until none is due or the room limit is reached.
     pub(super) fn pair_in_lines(&mut self, turn: &mut Turn<'_>) {
         while self.rooms.len() < ROOMS_MAX
             && self.queue.lines.is_due(turn.now)
@@ -198,12 +204,13 @@ impl Machine {
                 Found::Later(at) => Some(at.max(turn.now.plus_ms(1))),
                 Found::Partner(_) | Found::Nobody => None,
             };
-            // Never at once again, whatever was reckoned, and whatever time it is.
+            // Never reschedule for the current time, even if log time has saturated; that would loop forever.
             self.queue.lines.look_again(&session, place, later.filter(|at| *at > turn.now));
         }
     }
 
-    /// A is who came first; his line and clocks count.
+    /// Opens a room for two matched tickets. The older ticket gets seat A, and its queue configuration and clocks
+    /// apply.
     fn open_matched_room(
         &mut self,
         turn: &mut Turn<'_>,
@@ -225,7 +232,7 @@ impl Machine {
         }
     }
 
-    /// Looks for a partner of a ticket that can be paired.
+    /// Searches for an opponent for a pairable ticket.
     pub(crate) fn partner_of(
         &self,
         records: &dyn Records,
@@ -241,7 +248,7 @@ impl Machine {
         })
     }
 
-    /// Whether two may be paired, their ratings aside.
+    /// Returns whether two players may be paired, ignoring their ratings.
     pub(crate) fn may_meet(
         &self,
         records: &dyn Records,
@@ -261,13 +268,13 @@ impl Machine {
         }
     }
 
-    /// What a player's rating is for the line.
+    /// Returns a player's rating in this queue's rule set.
     pub(crate) fn rating_in(&self, records: &dyn Records, player: PlayerId, line: &Line) -> u32 {
         let known = RatingsView::of(records).rating(player, &line.rule_set);
         known.map_or(RATING_START, |rating| rating.value)
     }
 
-    /// Whether tickets stand in lines.
+    /// Returns whether per-rule-set queues are enabled.
     pub(crate) fn has_lines(&self) -> bool {
         self.level >= LINES_LEVEL
     }

@@ -1,4 +1,4 @@
-//! Who fought whom last: for a while they do not meet again at once, if others wait, too.
+//! Tracks each player's last opponent, to delay an immediate rematch while other players are queued.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use crate::clock::LogTime;
 use crate::ids::PlayerId;
 use crate::limits::{MET_MAX, MET_MS};
 
-/// Last opponents. Stored beside the machine: the first version of snapshots has no place for them.
+/// Last opponents. Serialized separately because snapshot version 1 has no field for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Met {
     last: BTreeMap<PlayerId, (PlayerId, LogTime)>,
@@ -21,7 +21,7 @@ impl Met {
         self.last.is_empty()
     }
 
-    /// Their battle has ended. What is older than [`MET_MS`] is forgotten with it.
+    /// Records that two players' battle has ended, and evicts entries older than [`MET_MS`].
     pub(crate) fn note(&mut self, players: [PlayerId; 2], now: LogTime) {
         let [a, b] = players;
         for (player, other) in [(a, b), (b, a)] {
@@ -38,7 +38,7 @@ impl Met {
         }
     }
 
-    /// Until when it counts that one of them met the other last.
+    /// Returns the time until which either player is tracked as the other's last opponent.
     pub(crate) fn until(&self, one: PlayerId, other: PlayerId) -> Option<LogTime> {
         let met = |player: PlayerId, whom: PlayerId| {
             let last = self.last.get(&player).filter(|(last, _)| *last == whom);
@@ -73,7 +73,7 @@ mod tests {
         assert!(knows(&met, pair(0)) && knows(&met, pair(pairs)) && !knows(&met, pair(1)));
         assert_eq!((met.last.len(), met.by_time.len()), (MET_MAX, MET_MAX));
 
-        // After a while nobody is left but who has fought since.
+        // After the TTL, only players with a newer battle remain.
         met.note(pair(1), now.plus_ms(MET_MS + 1));
         assert!(knows(&met, pair(1)) && met.last.len() == 2);
     }

@@ -1,8 +1,8 @@
-//! The processes of the cluster: which incarnation of each node counts, and what it has loaded.
+//! The cluster's processes: each node's current incarnation and the packs that it has loaded.
 //!
-//! A node must say [`NodeUp`](crate::NodeUp) before anything else: until then its commands are refused
-//! (`NodeUnknown`), because the sessions it opened could not be told from those of a former
-//! process. A process that was counted out, or has a successor, is refused (`StaleIncarnation`).
+//! A node must propose [`NodeUp`](crate::NodeUp) first. Until then its commands are rejected (`NodeUnknown`), because
+//! its sessions could not be distinguished from those of its previous process. Commands from a process that was marked
+//! dead or has been superseded are also rejected (`StaleIncarnation`).
 
 use std::collections::BTreeMap;
 
@@ -13,14 +13,14 @@ use crate::ids::{Incarnation, NodeId, RequestId};
 use crate::input::PackRef;
 use crate::limits::NODES_MAX;
 
-/// All nodes that were ever up, and the pack they agreed on.
+/// All nodes that have announced themselves, and the active pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Nodes {
     by_id: BTreeMap<NodeId, Node>,
     pub(crate) active_pack: Option<PackRef>,
 }
 
-/// The newest process of a node.
+/// The latest process of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Node {
     pub(crate) incarnation: Incarnation,
@@ -29,15 +29,15 @@ pub(crate) struct Node {
     pub(crate) level: u32,
 }
 
-/// What a process is to the cluster. Stored in one byte, in this order: the first two were `false` and
-/// `true` of "is it live" before there was a third.
+/// Status of a process. Stored as one byte in this order, which keeps the first two variants compatible with a stored
+/// `bool`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Standing {
-    /// It was counted out.
+    /// Marked dead.
     Gone,
-    /// It takes part in everything.
+    /// Fully active.
     Live,
-    /// It takes part, and is about to go.
+    /// Active, but about to stop.
     Draining,
 }
 
@@ -48,7 +48,7 @@ impl Node {
 }
 
 impl Nodes {
-    /// Whether this process may act; `starts` if it asks to be let in.
+    /// Checks whether this process may send commands. `starts` is set if the command is its `NodeUp`.
     pub(crate) fn admit(&self, request: RequestId, starts: bool) -> Result<(), Rejection> {
         match self.by_id.get(&request.node) {
             Some(node) if request.incarnation < node.incarnation => {
@@ -66,22 +66,22 @@ impl Nodes {
         }
     }
 
-    /// Whether it is known, or one more may be.
+    /// Returns whether the node is known or there is capacity for another.
     pub(crate) fn has_place(&self, id: NodeId) -> bool {
         self.by_id.contains_key(&id) || self.by_id.len() < NODES_MAX
     }
 
-    /// This is the node's newest process from here on.
+    /// Records a node's latest process.
     pub(crate) fn put(&mut self, id: NodeId, node: Node) {
         self.by_id.insert(id, node);
     }
 
-    /// This process, if it is live and its node's newest.
+    /// Returns this process if it is live and is the node's latest.
     pub(crate) fn live_process(&mut self, id: NodeId, process: Incarnation) -> Option<&mut Node> {
         self.by_id.get_mut(&id).filter(|node| node.is_live() && node.incarnation == process)
     }
 
-    /// Forgets a node; says whether it was known.
+    /// Removes a node. Returns whether it was known.
     pub(crate) fn remove(&mut self, id: NodeId) -> bool {
         self.by_id.remove(&id).is_some()
     }
@@ -98,7 +98,7 @@ impl Nodes {
         self.by_id.get(&id).is_some_and(Node::is_live)
     }
 
-    /// Whether it is live and not about to go: battles should have their homes there.
+    /// Returns whether the node is live and not draining. Such nodes are preferred as coordinators.
     pub(crate) fn stays(&self, id: NodeId) -> bool {
         self.by_id.get(&id).is_some_and(|node| node.standing == Standing::Live)
     }

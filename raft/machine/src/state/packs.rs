@@ -1,5 +1,5 @@
-//! Packs that the cluster keeps itself: when new battles may be played with one, and which one makes place for
-//! another. See [`crate::packs`] for how they are kept.
+//! Decides when a stored pack can be used for new battles, and which pack is evicted. See [`crate::packs`] for the
+//! storage format.
 
 use std::collections::BTreeSet;
 
@@ -13,19 +13,19 @@ use crate::records::Records;
 use crate::reports::ReportsView;
 
 impl Machine {
-    /// Whether the records decide if there is such a pack, and not what the nodes have announced.
+    /// Returns whether this pack's availability is determined by the records rather than by the nodes' announcements.
     pub(crate) fn keeps_pack(&self, pack: &PackRef) -> bool {
         self.level >= PACKS_LEVEL && pack.is_stored()
     }
 
-    /// The pack of new battles, if there can be any.
+    /// Returns the pack for new battles, if one is available.
     pub(crate) fn playable_pack(&self, records: &dyn Records) -> Option<&PackRef> {
         let active = self.nodes.active_pack.as_ref();
         active.filter(|pack| !self.keeps_pack(pack) || PacksView::of(records).is_whole(pack))
     }
 
-    /// Sees to it that one more pack may be stored. What nobody finished goes first, then the oldest that nothing
-    /// needs: a report that is still to be rendered is played once more, and doesn't say here by which rules.
+    /// Makes room for one more pack by evicting an incomplete pack, or else the oldest unused one. No complete pack is
+    /// evicted while reports are pending, because they need a replay and their packs are not tracked here.
     pub(crate) fn make_place_for_pack(&self, turn: &mut Turn<'_>) -> Result<(), Rejection> {
         let rows = PacksView::of(turn.records).rows();
         if rows.len() < PACKS_STORED_MAX {

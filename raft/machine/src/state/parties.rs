@@ -1,10 +1,10 @@
-//! What happens in parties.
+//! State transitions of private rooms.
 //!
-//! A session is in at most one, and nowhere else meanwhile: neither in the queue nor in a battle when it comes. Who
-//! loses the connection stays in. Another session of the same player may take that place, if it proved by token to be
-//! him or comes from the lost one's address. A host who leaves is followed by the player who has been there longest;
-//! without one the party is closed. So it has exactly one host, who is in it. Where nothing changes for a day a party is
-//! closed, too.
+//! A session is in at most one private room, and must be neither queued nor in a battle when it joins. A member who
+//! disconnects stays in the room. Another session of the same player may replace them if it is authenticated by token
+//! or comes from the same IP address. When the host leaves, the longest-present player becomes host; if there is none,
+//! the room is closed. A room therefore always has exactly one host, who is a member. A room that is idle for a day is
+//! also closed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use crate::parties::{
     PartyStage,
 };
 
-/// All parties. Stored beside the machine: the first version of snapshots has no place for them.
+/// All private rooms. Serialized separately because snapshot version 1 has no field for them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Parties {
     by_code: BTreeMap<PartyCode, Arc<Party>>,
@@ -50,14 +50,14 @@ impl Parties {
         self.by_code.get(self.by_session.get(session)?)
     }
 
-    /// The party of any session of this player, by the order of their ids.
+    /// Returns the private rooms of this player's sessions, in session id order.
     pub(crate) fn of_player(&self, player: PlayerId) -> impl Iterator<Item = &Arc<Party>> {
         let from = SessionKey::before_all_of(player);
         let codes = self.by_session.range(from..).take_while(move |(key, _)| key.player == player);
         codes.filter_map(|(_, code)| self.by_code.get(code))
     }
 
-    /// The sessions of a player that are in one.
+    /// Returns the player's sessions that are in a private room.
     pub(crate) fn sessions_of(&self, player: PlayerId) -> Vec<SessionKey> {
         let from = SessionKey::before_all_of(player);
         let keys = self.by_session.range(from..).map(|(key, _)| key);
@@ -81,16 +81,16 @@ fn end_of(party: &Party) -> LogTime {
     party.changed_at.plus_ms(PARTY_LIFE_MS)
 }
 
-/// What came of a change.
+/// Result of editing a private room.
 pub(crate) enum Change {
-    /// It is told.
+    /// The room changed; its members receive these events.
     Told(Vec<PartyNews>),
-    /// There is nothing to tell.
+    /// The room did not change.
     Nothing,
 }
 
 impl Machine {
-    /// Makes a party with this session as its host and only player.
+    /// Creates a private room with this session as its host and only player.
     pub(crate) fn open_party(
         &mut self,
         turn: &mut Turn<'_>,
@@ -127,7 +127,7 @@ impl Machine {
         Ok(code)
     }
 
-    /// Whether a session may come into a party.
+    /// Checks that a session may join a private room.
     pub(crate) fn check_free(&self, session: &SessionKey) -> Result<(), Rejection> {
         if self.sessions.get(session).is_none() {
             return Err(Rejection::SessionGone);
@@ -146,7 +146,7 @@ impl Machine {
         Err(refusal.into())
     }
 
-    /// Lets a session in, which was found to be free.
+    /// Adds a session to a private room. The caller must have called `check_free`.
     pub(crate) fn join_party(
         &mut self,
         turn: &mut Turn<'_>,
@@ -182,7 +182,8 @@ impl Machine {
         }
     }
 
-    /// Changes a party, tells its members and lets its time begin anew. `former`: who is told although he has left.
+    /// Edits a private room, notifies its members and resets its idle timeout. `former` is a removed member to notify
+    /// as well.
     pub(crate) fn change_party(
         &mut self,
         turn: &mut Turn<'_>,
@@ -218,7 +219,7 @@ impl Machine {
         Ok(Some(PartyChanged { party, news, former }))
     }
 
-    /// Somebody goes, by himself or since the host wants it.
+    /// Removes a member who leaves or is kicked by the host.
     pub(crate) fn leave_party(
         &mut self,
         turn: &mut Turn<'_>,
@@ -251,7 +252,7 @@ impl Machine {
             if is_over {
                 news.push(PartyNews::Closed);
             }
-            // Browsers that fight among themselves tell nobody of the end.
+            // Browsers do not report the end of a peer-to-peer battle, so end it when a member leaves.
             if party.stage == PartyStage::FightsAmongPeers {
                 gather(party);
             }
@@ -263,10 +264,10 @@ impl Machine {
         Ok(())
     }
 
-    /// Nothing has happened in a party for long.
+    /// Closes a private room that has been idle for too long.
     pub(crate) fn end_party(&mut self, turn: &mut Turn<'_>, code: &PartyCode) {
         let closed = |_: &mut Party| Ok(Change::Told(vec![PartyNews::Closed]));
-        // It is there: what is due is taken back with it.
+        // Cannot fail: removing a private room also cancels its expiry.
         let _ = self.change_party(turn, code, None, closed);
         self.forget_party(code);
     }
@@ -280,7 +281,7 @@ impl Machine {
         }
     }
 
-    /// A member is connected, or is not: the others see it.
+    /// Updates a member's connection state and notifies the other members.
     pub(crate) fn note_in_party(
         &mut self,
         turn: &mut Turn<'_>,
@@ -297,10 +298,10 @@ impl Machine {
             member.away = away;
             Ok(Change::Told(Vec::new()))
         });
-        debug_assert!(noted.is_ok(), "it was found by this session");
+        debug_assert!(noted.is_ok(), "the private room was looked up by this session");
     }
 
-    /// Puts a session in the place of a lost one of its player, if it may have it.
+    /// Replaces a disconnected member with another session of the same player, if that is allowed.
     pub(crate) fn return_to_party(
         &mut self,
         turn: &mut Turn<'_>,
@@ -337,7 +338,8 @@ impl Machine {
         Ok(())
     }
 
-    /// A party's battle has ended: it gathers again, with its teams, and everybody has to get ready anew.
+    /// Handles the end of a private room's battle. The room returns to the waiting stage; teams are kept and ready
+    /// flags are cleared.
     pub(crate) fn fought(
         &mut self,
         turn: &Turn<'_>,
@@ -356,12 +358,12 @@ impl Machine {
             party.last_result = Some(result);
             Ok(Change::Told(vec![PartyNews::Fought(result)]))
         });
-        // It may be closed since.
+        // The private room may have been closed in the meantime.
         ended.ok().flatten()
     }
 }
 
-/// A party has fought: it may fight again.
+/// Returns a private room to the waiting stage and clears the ready flags.
 fn gather(party: &mut Party) {
     party.stage = PartyStage::Waiting;
     party.players.iter_mut().for_each(|member| member.is_ready = false);

@@ -1,16 +1,14 @@
-//! The queue, and who is paired with whom.
+//! The matchmaking queue.
 //!
-//! Strict first come, first served: the oldest ticket that can be paired, with the next oldest of
-//! another player. A ticket can be paired while its session is connected and has no seat in a live
-//! room, and while it is neither suspended nor held (`state/checks.rs`).
-//! Those tickets have an index of their own, so that nobody
-//! walks past 100,000 waiting ones: pairing runs after every proposal and looks at most at the
-//! tickets of one player before it finds the second.
+//! Pairing is strictly first come, first served: the oldest pairable ticket is paired with the next oldest of another
+//! player. A ticket is pairable while its session is connected and has no seat in a live room, and it is neither
+//! suspended nor held (`state/checks.rs`). Pairing runs after every proposal, so pairable tickets have their own index.
+//! This avoids scanning up to 100,000 tickets: pairing skips at most one player's tickets before it finds the second.
 //!
-//! From behaviour level 5 on tickets stand in lines instead, one for each rule set: `state/lines.rs`.
+//! From feature level 5 on, there is one queue per rule set instead; see `state/lines.rs`.
 //!
-//! A ticket goes with its session, except when a *node* takes the session down: then it is
-//! suspended, and keeps its place if the session joins again within the grace.
+//! A ticket is removed with its session, unless the session was lost with its *node*. The ticket is then suspended, and
+//! keeps its position if the session rejoins within the grace period.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -35,22 +33,22 @@ use crate::lines::Line;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Queue {
     tickets: BTreeMap<SessionKey, Ticket>,
-    /// Joins so far: gives each one its place.
+    /// Number of joins so far, used to assign positions.
     joins: u64,
     #[serde(skip)]
     order: BTreeMap<u64, SessionKey>,
-    /// Those of `order` that can be paired, below level 5.
+    /// The pairable subset of `order`, below feature level 5.
     #[serde(skip)]
     pairable: BTreeMap<u64, SessionKey>,
-    /// The same from there on. Stored beside the machine.
+    /// Replaces `pairable` from feature level 5 on. Serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) lines: Lines,
-    /// From level 7 on. Stored beside the machine.
+    /// Validation state, from feature level 7 on. Serialized separately in snapshots.
     #[serde(skip)]
     pub(crate) checks: Checks,
 }
 
-/// A place in the queue.
+/// A session's entry in the queue.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Ticket {
     pub(crate) place: u64,
@@ -58,9 +56,10 @@ pub(crate) struct Ticket {
     pub(crate) wall: WallTime,
     pub(crate) team: Arc<str>,
     pub(crate) clocks: Clocks,
-    /// The client's own id of the join, forgotten when a lost connection undoes the join.
+    /// The join's client-chosen request id. It is removed from the deduplication cache when a lost connection undoes
+    /// the join.
     pub(crate) key: Option<ScopedKey>,
-    /// Set while its node's loss keeps it aside: when it is dropped.
+    /// Time at which the ticket is dropped; set while it is suspended after the loss of its node.
     pub(crate) suspended: Option<LogTime>,
 }
 
@@ -77,12 +76,12 @@ impl Queue {
         self.tickets.len()
     }
 
-    /// All tickets, oldest first.
+    /// Returns all tickets, oldest first.
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&SessionKey, &Ticket)> {
         self.order.values().filter_map(|session| self.tickets.get_key_value(session))
     }
 
-    /// A player's tickets, in the order of their sessions' ids.
+    /// Returns a player's tickets, in session id order.
     pub(crate) fn of_player(
         &self,
         player: PlayerId,
@@ -91,7 +90,7 @@ impl Queue {
         self.tickets.range(from..).take_while(move |(key, _)| key.player == player)
     }
 
-    /// Players with a ticket, from behind this one on; one with several comes several times.
+    /// Returns the players with a ticket, starting after this one. A player appears once per ticket.
     pub(crate) fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         let from = after
             .map_or(Bound::Unbounded, |player| Bound::Included(SessionKey::before_all_of(player)));
@@ -132,7 +131,7 @@ impl Queue {
         self.joins
     }
 
-    /// The oldest that can be paired, and the next oldest of another player.
+    /// Returns the oldest pairable ticket and the next oldest of another player.
     fn next_pair(&self) -> Option<(SessionKey, SessionKey)> {
         first_pair(self.pairable.values())
     }
@@ -152,7 +151,7 @@ fn first_pair<'a>(
 }
 
 impl Machine {
-    /// Makes rooms until no pair is left or there are too many rooms.
+    /// Creates rooms until no pair is left or the room limit is reached.
     pub(crate) fn pair(&mut self, turn: &mut Turn<'_>) {
         if self.has_lines() {
             return self.pair_in_lines(turn);
@@ -168,8 +167,8 @@ impl Machine {
         }
     }
 
-    /// The session's connection is lost, and its ticket with it. A retry of the join under the
-    /// client's own id must then be a new join, or the client would wait for ever.
+    /// Removes the ticket of a disconnected session. A retry of the join with the same client-chosen id must then count
+    /// as a new join, or the client would wait forever.
     pub(crate) fn lose_ticket(&mut self, turn: &mut Turn<'_>, session: &SessionKey) {
         self.forget_join(session);
         self.drop_ticket(turn, session);
@@ -181,7 +180,7 @@ impl Machine {
         }
     }
 
-    /// Keeps a ticket aside until its session joins again, at most until `drop_at`.
+    /// Suspends a ticket until its session rejoins, at most until `drop_at`.
     pub(crate) fn suspend_ticket(&mut self, drop_at: LogTime, session: &SessionKey) {
         self.forget_join(session);
         let stand = self.queue.lines.get(session).map(|stand| (stand.line.clone(), stand.rating));
@@ -195,18 +194,18 @@ impl Machine {
         }
     }
 
-    /// To be called whenever something changed that decides whether this ticket can be paired.
+    /// Updates whether a ticket is pairable. Call this whenever one of the conditions changes.
     pub(crate) fn refresh_ticket(&mut self, session: &SessionKey) {
         self.place_ticket(session, true);
     }
 
-    /// The same of all tickets of a player: how many battles he is in may count.
+    /// Refreshes all of a player's tickets, because pairability can depend on their number of battles.
     pub(crate) fn refresh_tickets_of(&mut self, player: PlayerId) {
         let sessions: Vec<_> = self.queue.of_player(player).map(|(key, _)| key.clone()).collect();
         sessions.iter().for_each(|session| self.place_ticket(session, true));
     }
 
-    /// After a restore: nothing has changed.
+    /// Rebuilds the pairing indexes after a restore, without scheduling new searches.
     pub(crate) fn place_all_tickets(&mut self) {
         let sessions: Vec<SessionKey> = self.queue.tickets.keys().cloned().collect();
         sessions.iter().for_each(|session| self.place_ticket(session, false));
@@ -227,13 +226,13 @@ impl Machine {
         }
     }
 
-    /// Puts a ticket that waits for its session into a line.
+    /// Adds a session's ticket to a rule set's queue.
     pub(crate) fn stand_in(&mut self, session: &SessionKey, line: Line, rating: u32) {
         self.queue.lines.put(session, line, rating);
         self.refresh_ticket(session);
     }
 
-    /// No ticket is paired any more but in its line.
+    /// Clears the pairing index that is used below feature level 5.
     pub(crate) fn leave_old_queue(&mut self) {
         self.queue.pairable = BTreeMap::new();
     }

@@ -1,5 +1,4 @@
-//! Reports begin and end with their rooms: here is what happens to them by itself. See
-//! [`crate::reports`] for the whole of it.
+//! Opens and closes reports together with their rooms. See [`crate::reports`] for an overview.
 
 use std::sync::Arc;
 
@@ -23,7 +22,7 @@ pub(crate) struct Reports {
 }
 
 impl Machine {
-    /// A room was made: both players have logged in to it, and it gets a report.
+    /// Opens the report of a new room and updates both players' last login time.
     pub(crate) fn open_report(&self, turn: &mut Turn<'_>, room: RoomId, setup: &BattleSetup) {
         if !self.reports.enabled {
             return;
@@ -56,7 +55,7 @@ impl Machine {
         }
     }
 
-    /// A room has ended. `timeout`: it was aborted since it had become too old.
+    /// Closes the report of an ended room. `timeout` is set if the battle was aborted for exceeding the maximum age.
     pub(crate) fn close_report(
         &self,
         turn: &mut Turn<'_>,
@@ -80,7 +79,7 @@ impl Machine {
                 of.stats.get_or_insert_default().count(outcome, seat, turn.wall);
                 Writer(turn.records).put_of_player(player, &of);
             }
-            // The room is still there: it lingers.
+            // The room still exists, because ended rooms linger.
             if let Some(room) = self.rooms.get(id) {
                 home = room.home;
                 if self.level >= SCRIPTED_LEVEL {

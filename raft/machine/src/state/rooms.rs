@@ -1,8 +1,9 @@
-//! Rooms: two seats, a set-up and what happened since, from pairing until some seconds after the end.
+//! Rooms: two seats, a set-up and the inputs so far. A room exists from pairing until a few seconds after its battle
+//! ends.
 //!
-//! At most one room of a session is live. Ended ones stay readable for a while, so a session may
-//! have several. Every live room has a *home*: the node that proposes its ticks and its end first.
-//! The home is a preference, not an authority; it moves when its process is gone.
+//! A session has at most one live room. Ended rooms stay readable for a while, so it may have several in total. Every
+//! live room has a *coordinator*: the node that is first to propose its ticks and its end. This is a preference and
+//! grants no exclusive authority. The role moves to another node when the coordinator's process stops.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -25,36 +26,36 @@ use crate::lines::Terms;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rooms {
     by_id: BTreeMap<RoomId, Arc<Room>>,
-    /// Rooms opened so far: gives each one its place in time.
+    /// Number of rooms opened so far, used to order them.
     opened: u64,
-    /// Whose seats are where, oldest room first.
+    /// Index of rooms by player and session, oldest first.
     #[serde(skip)]
     by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Vec<RoomId>>>,
-    /// Live rooms by home.
+    /// Live rooms by coordinator.
     #[serde(skip)]
     homes: BTreeMap<NodeId, BTreeSet<RoomId>>,
     #[serde(skip)]
     live: usize,
-    /// What each of them counts for, from level 5 on. Stored beside the machine: the first version of snapshots has
-    /// no place for it.
+    /// Terms of each room, from feature level 5 on. Serialized separately because snapshot version 1 has no field for
+    /// them.
     #[serde(skip)]
     pub(crate) terms: BTreeMap<RoomId, Terms>,
 }
 
-/// Who is to sit in a new room, and what he brings.
+/// The session and team for one seat of a new room.
 #[derive(Clone, Debug)]
 pub(crate) struct Side {
     pub(crate) session: SessionKey,
     pub(crate) team: Arc<str>,
 }
 
-/// One room.
+/// A room, which holds one battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Room {
-    /// Greater than that of every older room.
+    /// Creation order: greater than that of every older room.
     pub(crate) order: u64,
     pub(crate) setup: Arc<BattleSetup>,
-    /// Number `n` stands at index `n - 1`.
+    /// Input number `n` is at index `n - 1`.
     pub(crate) inputs: Vec<NumberedInput>,
     pub(crate) home: NodeId,
     pub(crate) seats: [SeatState; 2],
@@ -62,10 +63,10 @@ pub(crate) struct Room {
     pub(crate) end: Option<End>,
 }
 
-/// How a room ended.
+/// The recorded end of a room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct End {
-    /// Outcome and digest of its events; `None`: aborted.
+    /// The outcome and the digest of the battle's events; `None` if it was aborted.
     pub(crate) result: Option<(Outcome, Digest)>,
     pub(crate) at: LogTime,
     pub(crate) remove_at: LogTime,
@@ -88,7 +89,7 @@ impl Room {
         Seat::BOTH.into_iter().find(|seat| self.seat(*seat).session == *session)
     }
 
-    /// Number of the last input, 0 before the first.
+    /// Returns the number of the last input, or 0 if there is none.
     pub(crate) fn last_number(&self) -> u32 {
         u32::try_from(self.inputs.len()).unwrap_or(u32::MAX)
     }
@@ -99,7 +100,7 @@ impl Rooms {
         self.by_id.get(&id).map(Arc::as_ref)
     }
 
-    /// For changes that touch neither `home`, `end` nor who sits where: those have indexes.
+    /// Returns a room for editing. Do not change `home`, `end` or the seats' sessions, which are indexed.
     pub(crate) fn edit(&mut self, id: RoomId) -> Option<&mut Room> {
         self.by_id.get_mut(&id).map(Arc::make_mut)
     }
@@ -116,13 +117,13 @@ impl Rooms {
         self.by_id.iter().map(|(id, room)| (*id, room.as_ref()))
     }
 
-    /// Rooms from behind this one on, in the order of their ids.
+    /// Returns room ids in order, starting after this one.
     pub(crate) fn ids_after(&self, after: Option<RoomId>) -> impl Iterator<Item = RoomId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.by_id.range((from, Bound::Unbounded)).map(|(id, _)| *id)
     }
 
-    /// Rooms in which this session sits, newest first.
+    /// Returns the rooms in which this session has a seat, newest first.
     pub(crate) fn of_session(
         &self,
         key: &SessionKey,
@@ -140,13 +141,13 @@ impl Rooms {
         rooms.find(|(_, _, room)| room.is_live()).map(|(id, seat, _)| (id, seat))
     }
 
-    /// Live rooms in which any session of this player sits.
+    /// Returns the live rooms in which any session of this player has a seat.
     pub(crate) fn live_of_player(&self, player: PlayerId) -> impl Iterator<Item = (RoomId, &Room)> {
         let ids = self.by_player.get(&player).into_iter().flat_map(BTreeMap::values).flatten();
         ids.filter_map(|id| Some((*id, self.get(*id)?))).filter(|(_, room)| room.is_live())
     }
 
-    /// Another session takes a seat.
+    /// Assigns a seat to another session.
     pub(crate) fn reseat(&mut self, id: RoomId, seat: Seat, to: &SessionKey) {
         let Some(room) = self.edit(id) else { return };
         let from = std::mem::replace(&mut room.seat_mut(seat).session, to.clone());
@@ -243,7 +244,7 @@ impl Rooms {
 }
 
 impl Machine {
-    /// Makes a room for these two, A first. Those who were matched are told so.
+    /// Creates a room for two sides, A first. Players paired by matchmaking are notified.
     pub(crate) fn open_room(
         &mut self,
         turn: &mut Turn<'_>,
@@ -308,7 +309,7 @@ impl Machine {
         }
     }
 
-    /// Gives rooms whose home lost its process, or is about to, another one, if there is a better one.
+    /// Reassigns the rooms of this node, and of any dead or draining node, if a better coordinator is available.
     pub(crate) fn move_homes_from(&mut self, turn: &mut Turn<'_>, node: NodeId) {
         let homeless =
             |(home, _): &(&NodeId, &BTreeSet<RoomId>)| **home == node || !self.nodes.stays(**home);
@@ -328,8 +329,8 @@ impl Machine {
         }
     }
 
-    /// Where a replica runs anyway: the node of A's socket, else of B's; else the node with the fewest
-    /// homes. Nodes that stay come before those that are about to go.
+    /// Chooses a coordinator. Prefers a node that runs a replica anyway (that of A's socket, then B's), and otherwise
+    /// the node that coordinates the fewest rooms. Draining nodes are a last resort.
     fn choose_home(&self, keys: &[SessionKey; 2]) -> Option<NodeId> {
         let of_sockets = keys.iter().filter_map(|key| self.sessions.get(key)).map(|it| it.node);
         let homes = |id: NodeId| self.rooms.homes.get(&id).map_or(0, BTreeSet::len);
@@ -342,7 +343,7 @@ impl Machine {
         best(&|id| self.nodes.stays(id)).or_else(|| best(&|id| self.nodes.is_live(id)))
     }
 
-    /// Derived from position and seed, so it is the same everywhere and never comes again.
+    /// Derives a room id from the Raft log position and the seed, so it is the same on all nodes and never repeats.
     fn draw_room_id(&self, turn: &mut Turn<'_>) -> RoomId {
         loop {
             let id = RoomId(NanoId::from_entropy(&turn.draw(b"room")));

@@ -1,18 +1,18 @@
-//! Seats: who sits in a battle, how a seat is lost, and who may take it back.
+//! Seats: which session plays each side of a battle, and who may reclaim a seat after a disconnect.
 //!
-//! A seat is *here* while its session is connected, *lost* while it may still come back, and *gone*
-//! after that. These rules decide who may come back:
+//! A seat is *here* while its session is connected, *lost* during the grace period, and *gone* after that. A lost seat
+//! is reclaimed under these rules:
 //!
-//! * The session itself, always.
-//! * Another session of the same player, in its place (*bound*), if it opens after the loss and
-//!   either proved by token to be that player or comes from the lost session's address. An opponent
-//!   learns a guest's id from the match; without this rule he could connect as that guest.
-//! * Never one that was connected when the seat was lost, nor one that was lost with it: a second
-//!   tab is not a successor. (They are noted with the loss.)
+//! * The same session can always reclaim it.
+//! * Another session of the same player can replace it (the seat is then *bound*) if that session opens after the loss
+//!   and is either authenticated by token or comes from the lost session's IP address. Opponents learn a guest's id
+//!   from the match, and without this condition they could connect as that guest.
+//! * A session that was connected when the seat was lost, or was lost with it, never can: a second tab is not a
+//!   successor. These sessions are recorded with the loss.
 //!
-//! A player who queues from a session that has *inherited* a battle doesn't know of it: queueing
-//! leaves it first. Once a bound session has sent an input it knows, and nothing but the player's
-//! own choice ends the battle.
+//! A player who queues from a session that has *inherited* a battle is unaware of that battle, so queueing leaves it
+//! first. Once a bound session has sent an input, the player is aware of the battle and leaves it only by their own
+//! choice.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -31,12 +31,12 @@ use crate::input::LeaveReason;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SeatState {
     pub(crate) session: SessionKey,
-    /// Whether this session took a lost one's place and has sent no input yet.
+    /// Whether this session replaced a lost one and has not sent an input yet.
     pub(crate) bound: bool,
     pub(crate) presence: Presence,
 }
 
-/// Whether a player can still play.
+/// Connection state of a seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Presence {
     Here,
@@ -44,13 +44,13 @@ pub(crate) enum Presence {
     Gone(LeaveReason),
 }
 
-/// A seat in grace.
+/// A seat during its grace period.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Lost {
     pub(crate) deadline: LogTime,
-    /// From where the lost session was connected.
+    /// IP address of the lost session.
     address: Arc<str>,
-    /// The player's other sessions at that moment: none of them may take the seat.
+    /// The player's other sessions at the time of the loss. None of them may take the seat.
     siblings: BTreeSet<SessionId>,
 }
 
@@ -76,14 +76,14 @@ impl Lost {
         self.siblings.contains(&key.session)
     }
 
-    /// An unknown address equals nothing.
+    /// Returns whether the session has the same IP address. An unknown address never matches.
     fn is_same_place(&self, session: &Session) -> bool {
         !self.address.is_empty() && self.address == session.address
     }
 }
 
 impl Machine {
-    /// A session is gone: so is its seat, at once or after the grace.
+    /// Handles a closed session: its seat is given up immediately or after the grace period.
     pub(crate) fn lose_seat(
         &mut self,
         turn: &mut Turn<'_>,
@@ -109,8 +109,8 @@ impl Machine {
         turn.emit(Effect::SeatLost { room: id, seat, player: key.player, opponent, grace_ms });
     }
 
-    /// A session is connected: it gets its lost seat back, or another session's that it may have.
-    /// Says which battle it is in, if it can still play there.
+    /// Gives a connected session its lost seat back, or another session's if that is allowed. Returns its room and seat
+    /// if it can still play there.
     pub(crate) fn take_seat(
         &mut self,
         turn: &mut Turn<'_>,
@@ -134,7 +134,7 @@ impl Machine {
         Some((id, seat))
     }
 
-    /// Puts a session in the place of a lost one, if it may have it.
+    /// Binds a session to another session's lost seat, if that is allowed.
     fn bind_seat(
         &mut self,
         turn: &mut Turn<'_>,
@@ -154,8 +154,8 @@ impl Machine {
         Some((id, seat))
     }
 
-    /// The battle that a session plays without knowing of it, or would be put into: the one that it was bound
-    /// to, or, without a session id of its own, one in grace at the same address.
+    /// Returns the battle that a session is unknowingly in or would be put into: the one it was bound to or, if the
+    /// client chose no session id, one whose seat was lost from the same IP address.
     pub(crate) fn inherited_seat(
         &self,
         key: &SessionKey,
@@ -172,7 +172,7 @@ impl Machine {
         }
     }
 
-    /// The newest live room with a lost seat of this player that the rule allows.
+    /// Returns the newest live room in which this player has a lost seat that `allows` accepts.
     fn newest_lost_seat(
         &self,
         key: &SessionKey,

@@ -1,9 +1,8 @@
-//! Sessions: login contexts of players that are connected.
+//! Sessions: the login contexts of connected players.
 //!
-//! A session exists here exactly while any of its sockets is open. The newest one is its current one;
-//! when that closes, the next newest takes its place, with seat and ticket as they were
-//! (`sockets.rs`). What a session leaves behind when it goes, a seat or a suspended ticket, is kept
-//! with the room and the queue.
+//! A session exists exactly as long as any of its sockets is open. The newest socket is the current one. When it
+//! closes, the next newest replaces it, and the seat and ticket are unaffected (`sockets.rs`). A lost seat or suspended
+//! ticket that outlives its session is stored with the room or the queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -21,7 +20,7 @@ use crate::limits::{SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Sessions {
     by_player: BTreeMap<PlayerId, BTreeMap<SessionId, Session>>,
-    /// Stored beside the machine: the first version of snapshots has no place for them.
+    /// Serialized separately because snapshot version 1 has no field for them.
     #[serde(skip)]
     pub(crate) older: OlderSockets,
     #[serde(skip)]
@@ -38,9 +37,9 @@ pub(crate) struct Session {
     pub(crate) address: Arc<str>,
     pub(crate) chosen: bool,
     pub(crate) authenticated: bool,
-    /// When the session's first socket came, for display.
+    /// Wall time at which the session's first socket connected, for display.
     pub(crate) opened: WallTime,
-    /// The display name of a player who is kept outside.
+    /// The player's display name, if their account is in an external database.
     pub(crate) name: Option<Arc<str>>,
 }
 
@@ -49,7 +48,7 @@ impl Sessions {
         self.by_player.get(&key.player)?.get(&key.session)
     }
 
-    /// The session, if this socket is its current one.
+    /// Returns the session if this socket is its current one.
     pub(crate) fn by_socket(&self, key: &SessionKey, socket: &SocketId) -> Option<&Session> {
         self.get(key).filter(|session| session.socket == *socket)
     }
@@ -62,7 +61,7 @@ impl Sessions {
         self.by_player.len()
     }
 
-    /// Players with a session, from behind this one on.
+    /// Returns the players with a session, starting after this one.
     pub(crate) fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.by_player.range((from, Bound::Unbounded)).map(|(player, _)| *player)
@@ -85,7 +84,7 @@ impl Sessions {
         self.by_node.get(&node).into_iter().flatten()
     }
 
-    /// The player's other sessions that are connected now.
+    /// Returns the player's other connected sessions.
     pub(crate) fn siblings(&self, key: &SessionKey) -> BTreeSet<SessionId> {
         let ids = self.by_player.get(&key.player).into_iter().flat_map(BTreeMap::keys);
         ids.filter(|id| **id != key.session).cloned().collect()
@@ -102,7 +101,7 @@ impl Sessions {
         Some(session)
     }
 
-    /// Makes this the session's current socket, whichever was it before.
+    /// Opens the session, or replaces its current socket.
     pub(crate) fn open(&mut self, key: &SessionKey, session: Session) -> Result<(), Rejection> {
         let of_player = self.by_player.get(&key.player);
         let replaced = of_player.and_then(|of_player| of_player.get(&key.session)).map(|s| s.node);

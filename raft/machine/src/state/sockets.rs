@@ -1,9 +1,9 @@
-//! Older sockets of sessions: a duplicated tab has the session id of the first, so one session is
-//! connected twice, perhaps at two nodes.
+//! Older sockets of sessions. A duplicated browser tab has the same session id as the original, so one session can have
+//! several connections, possibly to different nodes.
 //!
-//! Messages go to the newest socket. When that one closes, or is lost with its node, the next newest takes
-//! its place, and for the game nothing has happened: no ticket is gone and no grace begins. Below
-//! [`SOCKETS_LEVEL`] none are noted, and a session goes with its newest socket.
+//! Messages go to the newest socket. When it closes or is lost with its node, the next newest replaces it without
+//! affecting the game: no ticket is removed and no grace period starts. Below [`SOCKETS_LEVEL`], older sockets are not
+//! tracked and a session closes with its newest socket.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::ids::{NodeId, SessionKey, SocketId};
 use crate::levels::SOCKETS_LEVEL;
 use crate::limits::OLDER_SOCKETS_MAX;
 
-/// For each session that has several sockets, those beside the newest, oldest first.
+/// The sockets of each session other than its newest, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct OlderSockets(BTreeMap<SessionKey, Vec<Session>>);
 
@@ -46,7 +46,7 @@ impl OlderSockets {
         }
     }
 
-    /// A node is gone with all its connections.
+    /// Removes all sockets of a lost node.
     pub(crate) fn lose(&mut self, node: NodeId) {
         self.0.retain(|_, sockets| {
             sockets.retain(|older| older.node != node);
@@ -54,7 +54,7 @@ impl OlderSockets {
         });
     }
 
-    /// Forgets those of other sessions than these.
+    /// Keeps only the sessions that match the predicate.
     pub(crate) fn retain(&mut self, is_there: impl Fn(&SessionKey) -> bool) {
         self.0.retain(|key, sockets| !sockets.is_empty() && is_there(key));
     }
@@ -78,18 +78,18 @@ impl OlderSockets {
 }
 
 impl Machine {
-    /// A newer socket has taken this one's place.
+    /// Tracks a socket that a newer one has replaced.
     pub(crate) fn keep_older(&mut self, key: &SessionKey, older: Session) {
         if self.level >= SOCKETS_LEVEL {
             self.sessions.older.add(key, older);
         }
     }
 
-    /// The session's current socket is gone: the next newest is the current one now. False if there is none.
+    /// Makes the next newest socket current after the current one has closed. Returns `false` if there is none.
     pub(crate) fn pass_on(&mut self, turn: &mut Turn<'_>, key: &SessionKey) -> bool {
         let Some(next) = self.sessions.older.take_newest(key) else { return false };
         let (socket, node) = (next.socket.clone(), next.node);
-        // It takes a place that is there.
+        // This replaces an existing session's socket, so the session limits do not apply.
         let is_open = self.sessions.open(key, next).is_ok();
         if is_open {
             turn.emit(Effect::SessionOpened { session: key.clone(), socket, node });

@@ -1,13 +1,13 @@
-//! Tokens: which of them count, decided here so that all nodes agree. Signing is the shell's business,
-//! and no token enters the log: a command names one by its id, an answer gives the claims to sign.
+//! Token validity, decided in the state machine so that all nodes agree. Signing happens outside it, and no token
+//! enters the Raft log: commands refer to tokens by id, and replies contain the claims to sign.
 //!
-//! A login begins a *family*. Its newest refresh token is exchanged for the next pair, each pair once
-//! (`commands/tokens.rs`). There are tokens of unknown families: those from before this server, and those
-//! whose family was forgotten because there are too many; both must go on working. A revocation is never forgotten before the last
-//! token of its family has expired: when no more fit in, the next one is refused, and says so.
+//! A login starts a token *family*. Its newest refresh token can be exchanged once for the next pair
+//! (`commands/tokens.rs`). Tokens of unknown families must keep working: they were issued by the Node server, or their
+//! family was evicted. A revocation is never removed before the last token of its family has expired. When the table is
+//! full, further revocations are rejected with an error.
 //!
-//! Expiries are kept as log time. It stands still while the wall clock runs on, never the other way
-//! round, so a token is remembered at least as long as its signature is good.
+//! Expiry times are stored as log time. Log time can stall while the wall clock advances, but never the reverse, so a
+//! token is tracked for at least as long as its signature is valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -24,12 +24,12 @@ use crate::ids::{FamilyId, NanoId, PlayerId, TokenId};
 use crate::limits::{REFRESH_REPEAT_MS, REVOCATIONS_MAX, TOKEN_FAMILIES_MAX};
 use crate::records::Player;
 
-/// How long new tokens are valid.
+/// Lifetimes of new tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lifetimes {
-    /// Access tokens, milliseconds.
+    /// Access token lifetime in milliseconds.
     pub access_ms: u64,
-    /// Refresh tokens, milliseconds.
+    /// Refresh token lifetime in milliseconds.
     pub refresh_ms: u64,
 }
 
@@ -44,44 +44,44 @@ impl fmt::Display for Lifetimes {
 pub(crate) struct Tokens {
     families: BTreeMap<FamilyId, Family>,
     revoked: BTreeMap<FamilyId, Revoked>,
-    /// When each family was last refreshed: the first is the next to be forgotten.
+    /// Index of families by last refresh. The first is evicted next.
     #[serde(skip)]
     by_refresh: BTreeSet<(LogTime, FamilyId)>,
-    /// The same of each player.
+    /// The same index per player.
     #[serde(skip)]
     by_player: BTreeMap<PlayerId, BTreeSet<(LogTime, FamilyId)>>,
 }
 
-/// A login that still counts: what is known of its family of tokens.
+/// A valid login and its token family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Login {
-    /// Which.
+    /// The family's id.
     pub family: FamilyId,
-    /// Its newest tokens.
+    /// The newest token pair.
     pub pair: TokenPair,
-    /// From when on none of its tokens is valid.
+    /// Time at which all of its tokens have expired.
     pub end: LogTime,
 }
 
-/// What is known of the tokens that follow from one login.
+/// State of the tokens derived from one login.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Family {
     pub(crate) player: PlayerId,
     pub(crate) pair: TokenPair,
-    /// What the pair was given for, if not for a login.
+    /// The refresh token that was exchanged for the pair; `None` if the pair came from a login.
     previous: Option<TokenId>,
-    /// When the pair was given.
+    /// Time at which the pair was issued.
     refreshed: LogTime,
-    /// From when on none of its tokens is valid.
+    /// Time at which all of its tokens have expired.
     pub(crate) end: LogTime,
 }
 
-/// A family whose tokens are not accepted.
+/// A revoked token family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct Revoked {
     /// The token that was presented.
     token: TokenId,
-    /// From when on none of its tokens is valid.
+    /// Time at which all of its tokens have expired.
     end: LogTime,
 }
 
@@ -128,7 +128,7 @@ impl Tokens {
         self.families.insert(id, family);
     }
 
-    /// A player's logins, the one that was refreshed last first.
+    /// Returns a player's logins, most recently refreshed first.
     pub(crate) fn logins_of(&self, player: PlayerId) -> impl Iterator<Item = Login> {
         let ids = self.by_player.get(&player).into_iter().flatten().rev();
         ids.filter_map(|(_, id)| {
@@ -137,7 +137,7 @@ impl Tokens {
         })
     }
 
-    /// Players with a login, from behind this one on.
+    /// Returns the players with a login, starting after this one.
     pub(crate) fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         let from = after.map_or(Bound::Unbounded, Bound::Excluded);
         self.by_player.range((from, Bound::Unbounded)).map(|(player, _)| *player)
@@ -158,7 +158,7 @@ impl Tokens {
 }
 
 impl Machine {
-    /// The first pair of a new family, for a player who has just proved to be it.
+    /// Issues the first pair of a new family to a player who has just authenticated.
     pub(crate) fn issue(
         &mut self,
         turn: &Turn<'_>,
@@ -170,7 +170,7 @@ impl Machine {
         self.next_pair(turn, family, player, None, lifetimes, none_before)
     }
 
-    /// Gives a family its next pair. `end`: from when on no token that it had before is valid.
+    /// Issues a family's next pair. `end` is the time at which all of its earlier tokens have expired.
     pub(crate) fn next_pair(
         &mut self,
         turn: &Turn<'_>,
@@ -204,7 +204,7 @@ impl Machine {
         Issued { player, pair }
     }
 
-    /// Revokes the family of this token, until `end` or for as long as it is known to last.
+    /// Revokes this token's family until `end` or the family's known expiry, whichever is later.
     pub(crate) fn revoke(
         &mut self,
         turn: &mut Turn<'_>,
@@ -241,7 +241,7 @@ impl Machine {
 }
 
 impl Family {
-    /// Whether this is the token that the pair was given for, and a lost answer may explain it.
+    /// Returns whether this token was exchanged for the current pair recently enough to be a retry after a lost reply.
     pub(crate) fn repeats(&self, token: TokenId, now: LogTime) -> bool {
         self.previous == Some(token) && now.ms_since(self.refreshed) < REFRESH_REPEAT_MS
     }

@@ -1,4 +1,4 @@
-//! Lines of a machine that contradicts itself, as a damaged snapshot does.
+//! Tests of matchmaking with inconsistent state, as restored from a corrupt snapshot.
 
 use super::*;
 use crate::clock::WallTime;
@@ -10,7 +10,7 @@ use crate::snapshot::Snapshot;
 use crate::state::Position;
 use crate::state::sessions::Session;
 
-/// A connected player whose ticket has this place, alone in a line of his own.
+/// Adds a connected player with a ticket at this position, alone in their own queue.
 fn stand(machine: &mut Machine, name: &str, place: u64, look_at: Option<LogTime>) {
     let player = format!("{name:_<21}").parse().unwrap();
     let session = SessionKey { player, session: "tab".parse().unwrap() };
