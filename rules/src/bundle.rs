@@ -1,4 +1,4 @@
-//! One file of JavaScript with a game's rules.
+//! A game's rules as a single JavaScript file.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,46 +9,46 @@ use sha2::{Digest, Sha256};
 use crate::BUNDLE_BYTES_MAX;
 use crate::trace::Trace;
 
-/// What separates a bundle's digest from anybody else's.
+/// Domain separator for a bundle's digest.
 const DOMAIN: &[u8] = b"serverv2 rules\0";
-/// The same for one with rule sets.
+/// Domain separator for the digest of a bundle that has rule sets.
 const DOMAIN_WITH_SETS: &[u8] = b"serverv2 rules and rule sets\0";
 
-/// A game's rules, as they were read.
+/// A game's rules, as read from its pack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Bundle {
-    /// The pack's own name.
+    /// The pack's id.
     pub id: String,
-    /// The pack's own version.
+    /// The pack's version.
     pub version: String,
-    /// What the file is called.
+    /// The name of the JavaScript file.
     pub file: String,
-    /// The JavaScript.
+    /// The JavaScript source.
     pub source: Arc<str>,
-    /// From which sources it was made, as bundlers say it: a source map.
+    /// The source map, if the bundler produced one.
     pub map: Option<Arc<str>>,
-    /// Files that say under which conditions players meet, by their names. The rules never see them.
+    /// The rule set files, by file name. The rules never see these files.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub rule_sets: BTreeMap<String, Arc<str>>,
 }
 
-/// Why a bundle can't be taken.
+/// Error returned for an invalid bundle.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BundleError {
-    /// More bytes than anybody needs.
-    #[error("has more than {} MiB", BUNDLE_BYTES_MAX / 1024 / 1024)]
+    /// The bundle exceeds the size limit.
+    #[error("is larger than {} MiB", BUNDLE_BYTES_MAX / 1024 / 1024)]
     TooLarge,
 }
 
 impl Bundle {
-    /// Refuses one that is too large.
+    /// Rejects a bundle that is too large.
     pub fn checked(self) -> Result<Self, BundleError> {
         let sets: usize = self.rule_sets.values().map(|text| text.len()).sum();
         let bytes = self.source.len() + self.map.as_ref().map_or(0, |map| map.len()) + sets;
         if bytes as u64 > BUNDLE_BYTES_MAX { Err(BundleError::TooLarge) } else { Ok(self) }
     }
 
-    /// Of the JavaScript, and of the rule sets if there are any: whoever has the same plays the same.
+    /// Returns the SHA-256 digest of the JavaScript and any rule sets. Bundles with equal digests play identically.
     pub fn digest(&self) -> [u8; 32] {
         let mut hash = Sha256::new();
         if self.rule_sets.is_empty() {
@@ -57,7 +57,7 @@ impl Bundle {
             return hash.finalize().into();
         }
         hash.update(DOMAIN_WITH_SETS);
-        // What their files are called says nothing.
+        // File names do not affect the digest.
         let mut sets: Vec<&Arc<str>> = self.rule_sets.values().collect();
         sets.sort();
         for text in std::iter::once(&self.source).chain(sets) {
@@ -67,7 +67,7 @@ impl Bundle {
         hash.finalize().into()
     }
 
-    /// Finds the author's own lines in what the interpreter says.
+    /// Returns a resolver that maps the interpreter's stack traces to the author's source lines.
     pub fn trace(&self) -> Trace {
         Trace::new(self)
     }
@@ -80,7 +80,7 @@ mod tests {
     #[test]
     fn rules_with_their_map_have_only_so_many_bytes() {
         let of = |map: u64| {
-            let map = Some("m".repeat(usize::try_from(map).expect("it fits")).into());
+            let map = Some("m".repeat(usize::try_from(map).expect("fits in usize")).into());
             Bundle { source: "1;".into(), map, ..Bundle::default() }.checked().map(|_| ())
         };
         assert_eq!(of(BUNDLE_BYTES_MAX - 2), Ok(()));

@@ -1,4 +1,4 @@
-//! What rules are asked, and what they answer.
+//! The commands sent to the rules, and their replies.
 
 use std::collections::BTreeMap;
 
@@ -8,19 +8,19 @@ use serde_json::value::RawValue;
 
 use crate::change::Change;
 
-/// Who looks at a battle, as rules know it.
+/// A viewer of a battle, from the perspective of the rules.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Viewer {
-    /// A player's place, 0 or 1.
+    /// The player in seat 0 or 1.
     Seat(usize),
-    /// Somebody who only watches.
+    /// A spectator.
     Spectator,
-    /// The battle's report: nothing is hidden.
+    /// The battle's report, in which nothing is hidden.
     Report,
 }
 
 impl Viewer {
-    /// By this name its view stands in an answer.
+    /// Returns the key of this viewer's view in a reply.
     pub fn name(self) -> &'static str {
         match self {
             Self::Seat(0) => "0",
@@ -40,100 +40,100 @@ impl Serialize for Viewer {
     }
 }
 
-/// What is to happen in a battle.
+/// A command to the rules.
 #[derive(Clone, Debug, Serialize)]
 #[serde(tag = "op", rename_all = "lowercase")]
 pub enum Order<'a> {
-    /// It begins. Two players, each with `id`, `name` and `team`.
+    /// Starts a battle.
     Start {
-        /// As the rules get them.
+        /// Two players, each with `id`, `name` and `team`.
         players: &'a RawValue,
         /// `{"id": …, "settings": {…}}`.
         rule_set: &'a RawValue,
     },
-    /// A player has chosen; what he chose must be among what he was offered.
+    /// Applies a player's choice, which must be one of those offered.
     Choose {
-        /// Whose choice.
+        /// The player's seat.
         seat: usize,
-        /// As it was offered.
+        /// The choice, exactly as it was offered.
         choice: &'a RawValue,
     },
-    /// A player's time is up.
+    /// A player ran out of time.
     Timeout {
-        /// Whose.
+        /// The player's seat.
         seat: usize,
     },
-    /// A player is gone for good.
+    /// A player left the battle permanently.
     Leave {
-        /// Who.
+        /// The player's seat.
         seat: usize,
         /// `surrender`, `total_time_timeout` or `disconnect`.
         reason: &'a str,
     },
-    /// Nothing happens: only an answer is wanted.
+    /// Requests a reply without changing the battle.
     Look,
-    /// Somebody wants to queue with this. It has nothing to do with any battle.
+    /// Validates a team before a player queues with it. Independent of any battle.
     Team {
-        /// Any JSON.
+        /// The team: any JSON value.
         team: &'a RawValue,
         /// The rule set that the team is to play in.
         rule_set: &'a RawValue,
     },
 }
 
-/// What rules answer to anything that happens in a battle.
+/// The rules' reply to a command.
 #[derive(Debug, Deserialize)]
 pub struct Answer {
-    /// What happened, in order.
+    /// The messages that the command produced, in order.
     #[serde(default)]
     pub messages: Vec<Told>,
-    /// What each player may choose now.
+    /// The choices now offered to each player.
     #[serde(default)]
     pub choices: Offers,
-    /// Set once it is over.
+    /// The result, once the battle is over.
     #[serde(default)]
     pub end: Option<End>,
-    /// The views that were asked for, by [`Viewer::name`].
+    /// The requested views, by [`Viewer::name`].
     #[serde(default, deserialize_with = "by_viewer")]
     pub views: BTreeMap<String, Json>,
-    /// What is wrong with the team that was asked about.
+    /// The reason why the team was rejected, in reply to a team validation.
     #[serde(default)]
     pub refused: Option<String>,
-    /// What the rules wrote to the console.
+    /// The console output of the rules.
     pub log: Vec<String>,
-    /// Probable mistakes in what the rules returned, each naming the function. The battle can go on.
+    /// Probable mistakes in what the rules returned, each naming the function. The battle can continue.
     #[serde(default)]
     pub warnings: Vec<String>,
-    /// The whole state, if it was asked for.
+    /// The full state, if requested.
     #[serde(default)]
     pub state: Option<Box<RawValue>>,
-    /// What is wrong with the state, if that was asked for.
+    /// The results of the author's checks, if requested.
     #[serde(default)]
     pub broken: Option<Broken>,
 }
 
-/// What each player may choose.
+/// The choices offered to each player.
 pub type Offers = [Vec<Box<RawValue>>; 2];
 
-/// Something that happened.
+/// A message from the rules to one or both players.
 #[derive(Debug, Deserialize)]
 pub struct Told {
-    /// `all`, 0 or 1.
+    /// The recipient: `all`, 0 or 1.
     to: Json,
-    /// What kind.
+    /// The message type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// More of it.
+    /// The payload.
     pub data: Box<RawValue>,
-    /// The views at that moment, of the viewers for whom the rules wanted a whole one.
+    /// The views at the time of the message, for the viewers to whom the rules send a full view.
     #[serde(default, deserialize_with = "some_by_viewer")]
     pub views: Option<BTreeMap<String, Json>>,
-    /// How the views of other viewers changed, according to the rules.
+    /// The changes to the other viewers' views, as computed by the rules.
     #[serde(default, deserialize_with = "by_viewer")]
     pub changes: BTreeMap<String, Vec<Change>>,
 }
 
-/// Leaves out a viewer whose value is nested too deeply to parse, so that it does not fail the whole answer.
+/// Omits a viewer whose value is nested too deeply to parse, so that it does not fail the whole reply.
 fn by_viewer<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     from: D,
 ) -> Result<BTreeMap<String, T>, D::Error> {
@@ -150,76 +150,76 @@ fn some_by_viewer<'de, D: Deserializer<'de>>(
 }
 
 impl Told {
-    /// The one player who may know; `None`: both.
+    /// Returns the seat of the only recipient, or `None` if the message is for both players.
     pub fn only_for(&self) -> Option<usize> {
         self.to.as_u64().map(|seat| usize::from(seat != 0))
     }
 }
 
-/// How a battle ended.
+/// The result of a battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// Who won; nobody: a draw.
+    /// The winner's seat, or `None` for a draw.
     pub winner: Option<usize>,
-    /// In the rules' own word.
+    /// The reason, as defined by the rules.
     pub reason: String,
 }
 
-/// What an author's own checks say of a state.
+/// The results of the author's `invariant` and `hidden` checks on a state.
 #[derive(Debug, Deserialize)]
 pub struct Broken {
-    /// What is wrong with it.
+    /// The invariant violation, if any.
     pub wrong: Option<String>,
-    /// What each player must not find in anything he sees.
+    /// For each player, the values that must not appear in anything they see.
     pub hidden: [Vec<Json>; 2],
 }
 
-/// What there is to know of a bundle before any battle.
+/// Information about a bundle, available once it is loaded.
 #[derive(Clone, Debug, Deserialize)]
 pub struct About {
-    /// `battle` if it tells all messages itself, in the shapes of the existing clients; else `plain`.
+    /// `battle` if the rules produce all messages themselves, in the format of legacy clients. Otherwise `plain`.
     pub wire: String,
-    /// Ready-made teams.
+    /// The preset teams.
     pub teams: Vec<Json>,
-    /// Whether it wants to say something when a player is gone.
+    /// Whether the rules export `leave`, to handle a player leaving.
     pub leave: bool,
-    /// `message` if clients get the state with each message, `choice` if with each choice.
+    /// `message` if clients receive the state with each message, `choice` if with each choice.
     pub views: String,
-    /// Whether it has `save` and `load`.
+    /// Whether the rules export `save` and `load`.
     pub saves: bool,
-    /// Probable mistakes in what it exports. It can be played all the same.
+    /// Probable mistakes in the exports. The bundle is still playable.
     pub warnings: Vec<String>,
-    /// What it wrote to the console while it was loaded.
+    /// The console output while the bundle was loading.
     #[serde(default)]
     pub log: Vec<String>,
 }
 
-/// Why there is no answer. The battle can't go on.
+/// Error of a call to the rules. The battle cannot continue.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Fault {
     /// The rules threw an exception.
     #[error("{message}")]
     Thrown {
-        /// Its name and message.
+        /// The exception's name and message.
         message: String,
-        /// Where, innermost first, as the interpreter says it.
+        /// The interpreter's stack trace, innermost frame first.
         stack: String,
-        /// What was written to the console before.
+        /// The console output before the exception.
         log: Vec<String>,
     },
-    /// They computed for too long.
-    #[error("the rules computed for more than {} ms", .0.ms)]
+    /// The call exceeded its CPU time limit.
+    #[error("the rules ran for more than {} ms", .0.ms)]
     TooLong(Hang),
-    /// The interpreter's process is gone, and a new one fared no better.
+    /// The interpreter's process was lost, and retrying in a new one failed too.
     #[error("the rules' interpreter {0}")]
     Gone(String),
 }
 
-/// A call that was stopped.
+/// Details of a call that exceeded its time limit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Hang {
-    /// How long it might have computed.
+    /// The time limit, in milliseconds.
     pub ms: u64,
-    /// Where it was, as the interpreter says it; empty if only the whole process could be stopped.
+    /// The interpreter's stack trace. Empty if the call could only be stopped by ending the process.
     pub stack: String,
 }

@@ -13,13 +13,13 @@ pub struct Change {
     pub value: Option<Json>,
 }
 
-/// Keeps `null` apart from a missing value.
+/// Distinguishes `null` from a missing value.
 fn present<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Json>, D::Error> {
     Json::deserialize(from).map(Some)
 }
 
 impl Change {
-    /// Applies the change. Returns false, and leaves the view as it was, if the path does not fit.
+    /// Applies the change. Returns false, and leaves the view unchanged, if the path is invalid.
     ///
     /// Everything but the last part of the path must exist. An index equal to an array's length appends.
     pub fn apply(&self, view: &mut Json) -> bool {

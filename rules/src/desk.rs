@@ -1,4 +1,4 @@
-//! One battle's place. It goes on in another runner when its own has gone: everything that happened is asked once more.
+//! A handle to one battle in a runner. If the runner is lost, the handle replays the battle's commands in another one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,30 +11,32 @@ use crate::call::{Answer, Fault, Order, Viewer};
 use crate::pool::{Pool, Post};
 use crate::runner::Lost;
 
-/// How much longer what has happened before may take when it is asked again: it has been judged.
+/// Multiplier for the time limit of replayed calls, which have already met the limit once.
 const AGAIN: u32 = 10;
-/// Runners that may die or hang during one request, all but the first with no other battle; then the battle is blamed.
+/// Number of runners that may crash or hang during one request before the battle is considered the cause. All but the
+/// first run no other battle.
 const TRIES: u32 = 3;
-/// Runners that one request may lose for any reason, including the faults of other battles.
+/// Maximum number of runners that one request may lose for any reason, including errors in other battles.
 const LOSSES_MAX: u32 = 12;
 /// A battle that holds more than this fraction of a runner's memory is rebuilt in a runner of its own.
 const LARGE_DIVISOR: usize = 4;
 
-/// What else a call has to bring, and what is wanted with its answer.
+/// The context of a call, and the options for its reply.
 #[derive(Clone, Debug, Serialize)]
 pub struct Moment<'a> {
-    /// Of [`crate::chance::seed_of`].
+    /// The RNG seed, from [`crate::chance::seed_of`].
     pub seed: &'a str,
-    /// Milliseconds since 1970: what the rules' clock shows.
+    /// The time that the rules see, in milliseconds since the Unix epoch.
     pub now: u64,
-    /// For whom a view is wanted.
+    /// The viewers whose views to compute.
     pub views: &'a [Viewer],
-    /// Whether the whole state is wanted.
+    /// Whether to return the full state.
     pub state: bool,
-    /// Whether the author's own checks are wanted.
+    /// Whether to run the author's checks.
     pub check: bool,
-    /// Set by the server, not by author tools. Skips views that no message needs, the choices of an [`Order::Look`] and the
-    /// search for values that JSON loses. Except in a look, a view that fails is left out and does not fail the call.
+    /// Set by the server, not by author tools. Skips views that no message needs, the choices of an [`Order::Look`] and
+    /// the search for values that JSON cannot represent. Except in an [`Order::Look`], a view that fails is omitted and
+    /// does not fail the call.
     pub lazy: bool,
 }
 
@@ -55,12 +57,12 @@ enum Checkpoint<'a> {
     Load { saved: &'a RawValue },
 }
 
-/// A handle on one battle in a pool of runners.
+/// A handle to one battle in a pool of runners.
 pub struct Desk {
     pool: Arc<Pool>,
     battle: u64,
     post: Option<Arc<Post>>,
-    /// What was asked since the last save and may have changed something.
+    /// The requests since the last checkpoint that may have changed the state.
     past: Vec<Box<str>>,
     longest: Duration,
     cpu: Duration,
@@ -74,7 +76,7 @@ impl Desk {
         Self { pool, battle, post: None, past: Vec::new(), longest, cpu, heap: 0 }
     }
 
-    /// How long one call may compute.
+    /// Sets the CPU time limit for each call.
     pub fn allow(&mut self, longest: Duration) {
         self.longest = longest;
     }
@@ -84,7 +86,7 @@ impl Desk {
         self.cpu
     }
 
-    /// Asks the rules. After a [`Fault`] the battle's state is unknown, and it can't go on.
+    /// Sends a command to the rules. After a [`Fault`], the battle's state is unknown and it cannot continue.
     pub fn ask(&mut self, order: &Order<'_>, moment: &Moment<'_>) -> Result<Answer, Fault> {
         let answer: Answer = self.ask_for(order, moment)?;
         let needs_views = !self.past.is_empty()
@@ -92,7 +94,7 @@ impl Desk {
             && (!moment.lazy || matches!(order, Order::Look));
         match moment.views.iter().find(|viewer| !answer.views.contains_key(viewer.name())) {
             Some(viewer) if needs_views => Err(Fault::Thrown {
-                message: format!("what view() gives for {} is nested too deeply", viewer.name()),
+                message: format!("the result of view() for {} is nested too deeply", viewer.name()),
                 stack: String::new(),
                 log: answer.log,
             }),
@@ -100,7 +102,7 @@ impl Desk {
         }
     }
 
-    /// The same, for as much of an [`Answer`] as somebody wants to read, in the form that he likes best.
+    /// Like [`Self::ask`], but deserialises the reply into `A`, which may be any subset of an [`Answer`].
     pub(crate) fn ask_for<A: DeserializeOwned>(
         &mut self,
         order: &Order<'_>,
@@ -113,8 +115,8 @@ impl Desk {
         Ok(answer)
     }
 
-    /// Takes a checkpoint, from which this desk recovers from now on. `None` if the rules have no `save` or it declines.
-    /// The battle can go on after a fault.
+    /// Takes a checkpoint, which this handle uses for recovery from now on. Returns `None` if the rules have no `save`
+    /// or it declines. The battle can continue after an error.
     pub fn save(&mut self, moment: &Moment<'_>) -> Result<Option<Box<RawValue>>, Fault> {
         #[derive(Deserialize)]
         struct Saved {
@@ -130,7 +132,7 @@ impl Desk {
         Ok(saved)
     }
 
-    /// Continues a battle from a checkpoint, in place of [`Order::Start`]. The answer has no messages.
+    /// Continues a battle from a checkpoint, in place of [`Order::Start`]. The reply has no messages.
     pub fn load(&mut self, saved: &RawValue, moment: &Moment<'_>) -> Result<Answer, Fault> {
         let order = Checkpoint::Load { saved };
         self.past.clear();
@@ -151,10 +153,10 @@ impl Desk {
 
     fn request(&self, order: &impl Serialize, moment: &Moment<'_>) -> Result<String, Fault> {
         serde_json::to_string(&Request { order, battle: self.battle, moment })
-            .map_err(|error| Fault::Gone(format!("can't be asked: {error}")))
+            .map_err(|error| Fault::Gone(format!("request could not be serialised: {error}")))
     }
 
-    /// The same request without views and checks: nobody looks at a replay.
+    /// Builds the request without views and checks, which a replay does not need.
     fn request_for_replay(
         &self,
         order: &impl Serialize,
@@ -168,8 +170,8 @@ impl Desk {
         self.with_retries(|desk, post| desk.call(post, request, desk.longest))
     }
 
-    /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be a neighbour or a
-    /// signal, so the work is repeated in a fresh runner that has no other battle.
+    /// Runs `work` in a runner that has this battle. If that runner fails meanwhile, the cause may be another battle or
+    /// a signal, so the work is retried in a fresh runner that has no other battle.
     fn with_retries<T>(
         &mut self,
         work: impl Fn(&mut Self, &Post) -> Result<Result<T, Fault>, Lost>,
@@ -204,10 +206,10 @@ impl Desk {
                 }
             }
         }
-        Err(Fault::Gone("has ended again and again".into()))
+        Err(Fault::Gone("exited repeatedly".into()))
     }
 
-    /// The battle's runner. A new one has been told all that happened.
+    /// Returns the battle's worker slot. If it needs a new one, replays the battle there first.
     fn post(&mut self, is_retry: bool) -> Result<Result<Arc<Post>, Fault>, Lost> {
         if let Some(post) = self.post.as_ref().filter(|post| !post.is_gone()) {
             return Ok(Ok(post.clone()));
@@ -216,7 +218,7 @@ impl Desk {
         let is_alone = is_retry || self.is_large() && self.pool.has_room_for_exclusive();
         let post = match if is_alone { self.pool.take_exclusive() } else { self.pool.take() } {
             Ok(post) => post,
-            // It may have been killed while it loaded the rules.
+            // The runner may have been killed while it was loading the rules.
             Err(fault @ Fault::Gone(_)) => return Err(Lost::Meanwhile(fault)),
             Err(fault) => return Ok(Err(fault)),
         };

@@ -1,18 +1,18 @@
-//! How the server and a runner speak: texts behind their lengths, over a pair of pipes.
+//! Length-prefixed framing for the pipes between the server and a runner.
 
 use std::io::{self, Read, Write};
 
-/// Bytes of one text. A view of a large engine has some 100 KB.
+/// Maximum size of a frame, in bytes. A view of a large game is about 100 KB.
 const BYTES_MAX: u32 = 64 * 1024 * 1024;
 
-/// Writes one text, and hands it over.
+/// Writes one frame and flushes.
 pub(crate) fn write(to: impl Write, text: &[u8]) -> io::Result<()> {
     write_all(to, &[text])
 }
 
-/// Writes several texts at once, so that the reader wakes only once.
+/// Writes several frames at once, so that the reader wakes only once.
 pub(crate) fn write_all(mut to: impl Write, texts: &[&[u8]]) -> io::Result<()> {
-    let too_long = || io::Error::new(io::ErrorKind::InvalidData, "too long a text");
+    let too_long = || io::Error::new(io::ErrorKind::InvalidData, "frame too large");
     let mut bytes = Vec::with_capacity(texts.iter().map(|text| 4 + text.len()).sum());
     for text in texts {
         let length = u32::try_from(text.len()).ok().filter(|length| *length <= BYTES_MAX);
@@ -23,7 +23,7 @@ pub(crate) fn write_all(mut to: impl Write, texts: &[&[u8]]) -> io::Result<()> {
     to.flush()
 }
 
-/// Reads one text; `None` at the orderly end.
+/// Reads one frame. Returns `None` at the end of the stream.
 pub(crate) fn read(mut from: impl Read) -> io::Result<Option<Vec<u8>>> {
     let mut length = [0; 4];
     match from.read_exact(&mut length) {
@@ -32,7 +32,7 @@ pub(crate) fn read(mut from: impl Read) -> io::Result<Option<Vec<u8>>> {
     }
     let length = u32::from_le_bytes(length);
     if length > BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "too long a text"));
+        return Err(io::Error::new(io::ErrorKind::InvalidData, "frame too large"));
     }
     let mut text = Vec::new();
     from.take(length.into()).read_to_end(&mut text)?;

@@ -1,5 +1,5 @@
-//! `QuickJS` with one bundle loaded. It has no way out: no files, network, timers or modules; its clock and its chance
-//! are what a call brings.
+//! A sandboxed `QuickJS` interpreter with one bundle loaded. It has no access to files, the network, timers or modules.
+//! Each call supplies the time and the RNG seed.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -16,19 +16,19 @@ const GLOBALS: &str = include_str!("js/globals.js");
 const ENVIRONMENT: &str = include_str!("js/environment.js");
 const CONTRACT: &str = include_str!("js/contract.js");
 const HOST: &str = include_str!("js/host.js");
-/// Promises' jobs of one call that are stopped, each within a moment.
+/// Maximum number of promise jobs to interrupt after a call has timed out. Each runs briefly before it is interrupted.
 const STOPPED_MAX: u32 = 1_000;
-/// CPU time for freeing a battle.
+/// CPU time limit for freeing a battle.
 const FORGET_MAX: Duration = Duration::from_secs(1);
 
-/// What an interpreter may use.
+/// Resource limits of an interpreter.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Limits {
-    /// Bytes of all its battles.
+    /// Memory for all its battles together, in bytes.
     pub memory: usize,
-    /// Bytes of nested calls.
+    /// Stack size, in bytes.
     pub stack: usize,
-    /// How long loading a bundle may compute: a large one takes a second or two.
+    /// CPU time limit for loading a bundle. A large one takes a second or two.
     pub load: Duration,
 }
 
@@ -38,7 +38,7 @@ impl Default for Limits {
     }
 }
 
-/// An exception: what the host says of one, whoever caught it.
+/// A JavaScript exception, in the same format whether the JavaScript host or Rust caught it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Exception {
     #[serde(rename = "fault")]
@@ -49,7 +49,7 @@ pub(crate) struct Exception {
     pub(crate) log: Vec<String>,
 }
 
-/// When a call has computed for too long, by the thread's own clock: on a busy machine nobody loses a battle.
+/// The time limit of a call. It is measured in thread CPU time, so that a busy host does not make battles fail.
 #[derive(Default)]
 struct Budget {
     until: Cell<Duration>,
@@ -69,16 +69,16 @@ impl Budget {
     }
 }
 
-/// For how long this thread or process has computed.
+/// Returns the CPU time used by this thread or process.
 pub(crate) fn computed(clock: ClockId) -> Duration {
     let time = clock_gettime(clock);
     Duration::new(time.tv_sec.unsigned_abs(), u32::try_from(time.tv_nsec).unwrap_or(0))
 }
 
-/// Promises that were rejected without anybody who cares, so far.
+/// The promise rejections that have not been handled so far.
 type Unhandled = Rc<RefCell<Vec<Exception>>>;
 
-/// A bundle that is loaded.
+/// A loaded bundle.
 pub(crate) struct Loaded<'js> {
     ctx: Ctx<'js>,
     enter: Function<'js>,
@@ -88,7 +88,7 @@ pub(crate) struct Loaded<'js> {
     unhandled: Unhandled,
 }
 
-/// Loads a bundle and works with it. The interpreter goes with the end of the work.
+/// Loads a bundle and runs `work` with it. The interpreter is dropped when `work` returns.
 pub(crate) fn with<T>(
     limits: Limits,
     file: &str,
@@ -121,7 +121,7 @@ pub(crate) fn with<T>(
             let mut exception = exception(&ctx, &caught);
             if budget.is_over.get() {
                 let ms = limits.load.as_millis();
-                exception.message = format!("Loading the rules takes more than {ms} ms");
+                exception.message = format!("Loading the rules took more than {ms} ms");
             }
             exception
         });
@@ -147,7 +147,7 @@ fn load<'js>(
     let exported = match eval::<Value<'_>>(ctx, file, source) {
         Ok(_) => eval(ctx, "exports", EXPORTS)?,
         Err(error) if is_module(source) => {
-            // What it was as a script is of no interest.
+            // Discard the error from evaluating it as a script.
             let _ = (error, ctx.catch());
             let (module, evaluated) = Module::declare(ctx.clone(), file, source)?.eval()?;
             evaluated.finish::<()>()?;
@@ -157,22 +157,23 @@ fn load<'js>(
         }
         Err(error) => return Err(error),
     };
-    // Whatever a bundle left to be done while it was loaded.
+    // Run any promise jobs that the bundle queued while loading.
     while ctx.drain_jobs().is_err() {}
     let load: Function<'_> = host.get("load")?;
     let about = load.call((exported,))?;
     Ok(([host.get("enter")?, host.get("leave")?, host.get("forget")?], about))
 }
 
-/// What bundles in the manner of Node find. It is a script of its own: places in the bundle stay as they are, and it begins
-/// with its own `'use strict'`.
+/// Defines the globals that CommonJS bundles expect. It is a separate script, so that positions in the bundle are
+/// unchanged and the bundle's own `'use strict'` still comes first.
 const COMMON: &str = "var module = { exports: {} }, exports = module.exports;";
 
-/// Where a script may leave its rules. A top-level `const`, `let` or `class` is not a property of `globalThis`.
+/// The places where a script may export its rules. A top-level `const`, `let` or `class` is not a property of
+/// `globalThis`.
 const EXPORTS: &str =
     "[module.exports, globalThis.rules, typeof rules === 'undefined' ? undefined : rules]";
 
-/// Whether a bundle that is no script may be an ES module.
+/// Returns whether a bundle that failed as a script looks like an ES module.
 fn is_module(source: &str) -> bool {
     ["export", "import"].iter().any(|word| {
         source.match_indices(word).any(|(at, _)| {
@@ -210,7 +211,7 @@ fn described<'js>(ctx: &Ctx<'js>, thrown: &Value<'js>) -> Exception {
         |name: &str| thrown.as_object().and_then(|it| it.get::<_, Option<String>>(name).ok()?);
     let message = match (part("name"), part("message")) {
         (Some(name), Some(message)) if message.contains("load module") => {
-            format!("{name}: {message}: rules are one file, so bundle what they import")
+            format!("{name}: {message}: rules must be a single file, so bundle their imports")
         }
         (Some(name), Some(message)) => format!("{name}: {message}"),
         _ => {
@@ -225,11 +226,11 @@ impl Loaded<'_> {
     /// Frees a battle's state.
     pub(crate) fn forget(&self, battle: u64) {
         self.budget.begin(FORGET_MAX);
-        // It runs no code of the rules, and a state that stays does no harm to others.
+        // Ignore errors: this runs no code of the rules, and a leaked state does not affect other battles.
         let _ = self.forget.call::<_, ()>((battle,)).catch(&self.ctx);
     }
 
-    /// Alternates between the host and promise jobs until the host has the answer.
+    /// Alternates between the host and promise jobs until the host has the reply.
     fn run(&self, request: &str) -> Result<String, Exception> {
         let caught = |caught| exception(&self.ctx, &caught);
         let mut step = self.enter.call::<_, ()>((request,)).map(|()| None);
@@ -244,14 +245,15 @@ impl Loaded<'_> {
         }
     }
 
-    /// Runs all promise jobs. Returns the exception of the first one that was stopped for taking too long.
+    /// Runs all promise jobs. Returns the exception of the first one that was interrupted for exceeding the time limit.
     fn run_jobs(&self) -> Option<Exception> {
         let (mut thrown, mut stopped) = (None, 0);
         while let Err(job) = self.ctx.drain_jobs() {
             if self.budget.is_over.get() {
                 let value = job.into_value(&self.ctx);
                 thrown = thrown.or_else(|| Some(described(&self.ctx, &value.ok()?)));
-                // What waits behind it is stopped, too: it must not wake in the next call, which is another battle's.
+                // Interrupt the remaining jobs too, so that they do not run during the next call, which may belong to
+                // another battle.
                 stopped += 1;
                 if stopped == STOPPED_MAX {
                     break;
@@ -261,7 +263,8 @@ impl Loaded<'_> {
         thrown
     }
 
-    /// One call; an exception is an answer like any other. `Err` says where it was when it had taken longer than it may.
+    /// Makes one call. An exception is returned as a normal reply. `Err` holds the stack trace of a call that exceeded
+    /// its time limit.
     pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<String, String> {
         self.budget.begin(longest);
         self.unhandled.borrow_mut().clear();

@@ -1,11 +1,10 @@
-//! Battles by a studio's own rules, apart from everything that a cluster does with them.
+//! Runs battles with scripted rules, independently of the cluster.
 //!
-//! A [`Bundle`] is one file of JavaScript. A [`Runner`] has it loaded, in a process of its own that can do nothing but
-//! compute, and plays several battles. A [`Desk`] is one battle's place in a runner: it remembers what was asked, so a
-//! runner that dies takes no battle with it. What is asked and answered is JSON, whose shapes [`call`] has; the other side
-//! of it is `js/host.js`.
+//! A [`Bundle`] is a single JavaScript file. A [`Runner`] loads it in a separate, sandboxed process and runs several
+//! battles. A [`Desk`] is a handle to one battle in a runner. It records the commands sent, so a battle survives the
+//! loss of its runner. Commands and replies are JSON, with the types in [`call`]. The JavaScript side is `js/host.js`.
 //!
-//! Equal calls give equal answers: chance and time come with each call. [`chance`] says from which seed.
+//! Calls are deterministic: each one supplies the time and the RNG seed. [`chance`] derives the seeds.
 
 pub mod author;
 mod bundle;
@@ -36,11 +35,12 @@ pub use table::{Refused, Stopped, Table};
 pub use trace::{Place, Trace};
 pub use usage::{Usage, usage};
 
-// Its functions are called by their C names alone.
+// Linked only for its C symbols.
 use serverv2_maths as _;
 
-/// Name and version of the interpreter and its host: another one may let the same bundle come to another end.
+/// Name and version of the interpreter and its host. A different engine may give a different result for the same
+/// bundle.
 pub const ENGINE: &str = "quickjs-0.18/1";
 
-/// Bytes of a bundle; a larger one is refused.
+/// Maximum size of a bundle, in bytes.
 pub const BUNDLE_BYTES_MAX: u64 = 16 * 1024 * 1024;

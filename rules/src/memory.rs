@@ -1,8 +1,9 @@
 //! The memory limit of a runner.
 //!
-//! Rules can catch the interpreter's out-of-memory exception and carry on with a result that depends on their neighbours.
-//! So a runner process measures itself after each call, and the interpreter refuses allocations only well above the limit.
-//! A call that starts within the limit therefore sees that exception only if it needs more than half the limit by itself.
+//! Rules can catch the interpreter's out-of-memory exception and continue, with a result that depends on the other
+//! battles in the runner. So a runner process measures its own memory after each call, and the interpreter fails
+//! allocations only well above the limit. A call that starts within the limit therefore sees that exception only if it
+//! needs more than half the limit by itself.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt as _;
@@ -10,10 +11,11 @@ use std::time::Duration;
 
 use crate::usage::memory_of;
 
-/// The peak is slower to read than the current size, and a call that is shorter than this can't have filled much memory.
+/// Minimum CPU time of a call for the peak to be checked. The peak is slower to read than the current size, and a
+/// shorter call cannot have filled much memory.
 const PEAK_CHECK_FROM: Duration = Duration::from_millis(5);
 
-/// Measures the memory that this process has taken since the meter was made.
+/// Measures the memory that this process has allocated since the meter was created.
 pub(crate) struct Meter {
     /// `None` if the process does other work too, or has no `/proc`.
     statm: Option<File>,
@@ -30,7 +32,7 @@ impl Meter {
         Self { data_at_start: meter.used(), ..meter }
     }
 
-    /// The size at which the interpreter itself refuses allocations.
+    /// Returns the size at which the interpreter itself fails allocations.
     pub(crate) fn hard_limit(&self) -> usize {
         if self.statm.is_some() { self.limit.saturating_add(self.limit / 2) } else { self.limit }
     }
@@ -45,7 +47,7 @@ impl Meter {
         (pages().unwrap_or(0) * rustix::param::page_size()).saturating_sub(self.data_at_start)
     }
 
-    /// Whether a call that took `cpu` and left `used` bytes went beyond the limit.
+    /// Returns whether a call that took `cpu` and left `used` bytes allocated exceeded the limit.
     pub(crate) fn is_exceeded(&self, used: usize, cpu: Duration) -> bool {
         let peak = || memory_of(std::process::id(), "VmHWM:").unwrap_or(0);
         used > self.limit

@@ -1,4 +1,4 @@
-//! The runners of one bundle: each plays several battles, and the next one is warm before it is needed.
+//! The pool of runners for one bundle. Each runs several battles, and a spare is started before it is needed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -16,34 +16,34 @@ use crate::process::Process;
 use crate::runner::{Launch, Lost, Reply, Runner};
 use crate::usage;
 
-/// Battles of one runner: with more of them each collection of its memory would be felt.
+/// Maximum number of battles per runner. With more, garbage collection pauses would be noticeable.
 const BATTLES_MAX: usize = 32;
-/// Free places below which the next runner is started.
+/// A spare runner is started when the pool has room for fewer battles than this.
 const SPARE_BELOW: usize = 8;
-/// Runners that stay reserved for one large battle each. Further large battles share runners again.
+/// Maximum number of runners reserved for one large battle each. Further large battles share runners.
 const EXCLUSIVE_MAX: usize = 4;
 
-/// A runner and how many battles it has.
+/// A runner and its battle count.
 pub(crate) struct Post {
     /// Fair and held for one call, so a replay delays a live battle by one call at most.
     runner: FairMutex<Runner>,
     process: Arc<Process>,
     battles: AtomicUsize,
-    /// Whether it takes no further battles.
+    /// Whether the runner is closed to further battles.
     is_exclusive: AtomicBool,
-    /// Battles that have left since the last call, which frees them.
+    /// Battles released since the last call. The next call frees them.
     dropped: Mutex<Vec<u64>>,
 }
 
 #[derive(Default)]
 struct Posts {
-    /// Those that have a battle, and the newest.
+    /// The slots that have a battle, plus the newest.
     known: Vec<Arc<Post>>,
-    /// Being started.
+    /// The thread that starts the spare runner.
     next: Option<JoinHandle<Result<Runner, Fault>>>,
 }
 
-/// The runners of one bundle.
+/// The pool of runners for one bundle.
 pub struct Pool {
     launch: Launch,
     bundle: Arc<Bundle>,
@@ -58,12 +58,13 @@ pub struct Pool {
 }
 
 impl Pool {
-    /// Loads the bundle in a first runner.
+    /// Creates a pool and loads the bundle in its first runner.
     pub fn new(launch: Launch, bundle: Arc<Bundle>, limits: Limits) -> Result<Arc<Self>, Fault> {
         Self::with_rule_sets(launch, bundle, limits, Vec::new())
     }
 
-    /// The same for author tools, which play these rule sets: each `{"id": …, "settings": {…}}`, the default one first.
+    /// Like [`Self::new`], for author tools, which play the given rule sets. Each is `{"id": …, "settings": {…}}`, and
+    /// the default comes first.
     pub fn with_rule_sets(
         launch: Launch,
         bundle: Arc<Bundle>,
@@ -75,7 +76,7 @@ impl Pool {
         }
         let start = || Runner::start(&launch, &bundle, limits);
         let (runner, about) = match start() {
-            // It may have been killed or stopped from outside.
+            // Retry once: the runner may have been killed or stopped externally.
             Err(Fault::Gone(_)) => start()?,
             started => started?,
         };
@@ -84,18 +85,18 @@ impl Pool {
         Ok(Arc::new(Self { launch, bundle, limits, about, rule_sets, posts, starting, battles }))
     }
 
-    /// The same rules in an interpreter that has played nothing yet.
+    /// Returns a new pool for the same rules, with an interpreter that has run no battles.
     pub fn afresh(&self) -> Result<Arc<Self>, Fault> {
         let Self { launch, bundle, limits, rule_sets, .. } = self;
         Self::with_rule_sets(launch.clone(), bundle.clone(), *limits, rule_sets.clone())
     }
 
-    /// What the bundle says of itself.
+    /// Returns the information that the bundle reported when it was loaded.
     pub fn about(&self) -> &About {
         &self.about
     }
 
-    /// The bundle.
+    /// Returns the bundle.
     pub fn bundle(&self) -> &Arc<Bundle> {
         &self.bundle
     }
@@ -109,24 +110,24 @@ impl Pool {
         self.limits
     }
 
-    /// Ids of its running processes, apart from a spare one.
+    /// Returns the ids of the running processes, excluding the spare.
     pub fn process_ids(&self) -> Vec<u32> {
         let posts = self.posts.lock();
         let running = posts.known.iter().filter(|post| !post.is_gone());
         running.filter_map(|post| post.process.id()).collect()
     }
 
-    /// Bytes that the largest of its processes has ever had; `None`: nobody counts them.
+    /// Returns the highest peak memory of the pool's processes, in bytes, or `None` if it is not available.
     pub fn memory(&self) -> Option<u64> {
         self.process_ids().into_iter().filter_map(|id| usage::memory_of(id, "VmHWM:")).max()
     }
 
-    /// A place for one battle, which has not begun.
+    /// Returns a handle for a new battle, which has not started yet.
     pub fn desk(self: &Arc<Self>) -> Desk {
         Desk::new(self.clone(), self.battles.fetch_add(1, Ordering::Relaxed))
     }
 
-    /// A runner that has room for one more battle, which is counted.
+    /// Reserves room for one battle in a shared runner.
     pub(crate) fn take(&self) -> Result<Arc<Post>, Fault> {
         if let Some(post) = self.take_running() {
             return Ok(post);
@@ -135,7 +136,7 @@ impl Pool {
         self.take_running().map_or_else(|| self.take_fresh(false), Ok)
     }
 
-    /// A runner that has played nothing and takes no other battle.
+    /// Reserves a fresh runner for a single battle.
     pub(crate) fn take_exclusive(&self) -> Result<Arc<Post>, Fault> {
         self.take_fresh(true)
     }
@@ -154,7 +155,7 @@ impl Pool {
         if free < SPARE_BELOW && posts.next.is_none() {
             let (launch, bundle, limits) = (self.launch.clone(), self.bundle.clone(), self.limits);
             let start = move || Runner::start(&launch, &bundle, limits).map(|(runner, _)| runner);
-            // Without a thread it is started when it is needed.
+            // If the thread cannot be spawned, the runner is started on demand.
             posts.next = thread::Builder::new().name("rules-next".into()).spawn(start).ok();
         }
         Some(post)
@@ -181,14 +182,15 @@ impl Pool {
         self.posts.lock().known.iter().filter(|post| post.is_exclusive()).count()
     }
 
-    /// A battle has survived its retry in an exclusive runner. Other battles may join it unless it is large.
+    /// Called when a battle's retry in an exclusive runner has completed. Opens the runner to other battles, unless the
+    /// battle is large and the limit on exclusive runners allows it to stay.
     pub(crate) fn end_trial(&self, post: &Post, is_large: bool) {
         if !is_large || self.exclusive_count() > EXCLUSIVE_MAX {
             post.is_exclusive.store(false, Ordering::Relaxed);
         }
     }
 
-    /// A battle has left its runner. Does not wait for the runner.
+    /// Releases a battle's reservation. Does not wait for the runner.
     pub(crate) fn give_back(&self, post: &Arc<Post>, battle: u64) {
         post.dropped.lock().push(battle);
         post.battles.fetch_sub(1, Ordering::Relaxed);
@@ -209,7 +211,7 @@ impl Post {
         })
     }
 
-    /// One call, after those that were waiting before it.
+    /// Makes one call, in FIFO order with other callers.
     pub(crate) fn call(&self, request: &str, longest: Duration) -> Result<Reply, Lost> {
         let mut runner = self.runner.lock();
         let dropped = std::mem::take(&mut *self.dropped.lock());

@@ -12,13 +12,13 @@ use rustix::io::Errno;
 
 use crate::usage;
 
-/// How often a process that keeps a pipe waiting is checked.
+/// Interval between checks of a process while a pipe is waiting for it.
 const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 250_000_000 };
-/// A process hangs if it is idle at this many checks in a row, which takes 2 s. Checks are counted instead of reading a
-/// clock, so the time for which this whole node was frozen counts as one check.
+/// A process is considered hung if it is idle at this many consecutive checks, which takes 2 s. Checks are counted
+/// instead of reading a clock, so a pause of this whole node counts as one check.
 const IDLE_CHECKS_MAX: u32 = 8;
 
-/// A runner's process. Can be inspected while a call is under way.
+/// A runner's process. Can be inspected while a call is in progress.
 pub(crate) struct Process {
     /// `None` for a runner in a thread.
     id: Option<u32>,
@@ -37,7 +37,7 @@ impl Process {
         self.id
     }
 
-    /// Whether it has exited or was discarded.
+    /// Returns whether the process has exited or was discarded.
     pub(crate) fn is_gone(&self) -> bool {
         if self.is_lost.load(Ordering::Relaxed) {
             return true;
@@ -50,14 +50,14 @@ impl Process {
         has_exited
     }
 
-    /// Kills it after a failure, without waiting.
+    /// Kills the process after a failure, without waiting.
     pub(crate) fn discard(&self) {
         if let Some(child) = self.kill_as_lost() {
             reap(child);
         }
     }
 
-    /// Like [`Self::discard`], for a process that has closed its pipes. Returns how it ended.
+    /// Like [`Self::discard`], for a process that has closed its pipes. Returns its exit status.
     pub(crate) fn discard_and_wait(&self) -> Option<ExitStatus> {
         self.kill_as_lost()?.wait().ok()
     }
@@ -86,15 +86,15 @@ impl Drop for Process {
     }
 }
 
-/// Collects a killed process in the background: the kernel takes a while to free a large one.
+/// Reaps a killed process in the background, because the kernel takes a while to free a large one.
 fn reap(mut child: Child) {
     if matches!(child.try_wait(), Ok(None)) {
-        // Without a thread it stays a zombie until this process exits.
+        // If the thread cannot be spawned, the child stays a zombie until this process exits.
         let _ = thread::Builder::new().name("rules-reaper".into()).spawn(move || child.wait());
     }
 }
 
-/// One end of a pipe to a runner. Fails with [`io::ErrorKind::TimedOut`] if the process hangs without computing.
+/// One end of a pipe to a runner. Fails with [`io::ErrorKind::TimedOut`] if the process hangs without using CPU.
 pub(crate) struct Pipe<End> {
     end: End,
     process: Option<u32>,

@@ -1,4 +1,5 @@
-//! A battle as a file: what it began with, and what happened to it. Whoever has the rules can play it again.
+//! The record of a battle: its initial conditions and its steps. Together with the rules, it is enough to replay the
+//! battle.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -6,7 +7,7 @@ use serde_json::Value as Json;
 use crate::ENGINE;
 use crate::bundle::Bundle;
 
-/// Names the format of these files.
+/// Version of the record format.
 pub const RECORD_FORMAT: u32 = 1;
 
 /// The inputs of a battle.
@@ -14,34 +15,34 @@ pub const RECORD_FORMAT: u32 = 1;
 pub struct Record {
     /// [`RECORD_FORMAT`].
     pub format: u32,
-    /// With which rules it was played.
+    /// The rules that the battle was played with.
     pub rules: Played,
     /// The battle's seed: 32 hexadecimal digits.
     pub seed: String,
-    /// Who played.
+    /// The players, by seat.
     pub players: [Player; 2],
-    /// The rule set as the rules got it. Older files have none, and are played in the default one.
+    /// The rule set, as passed to the rules. Older files have none, and are replayed with the default one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rule_set: Option<Json>,
-    /// When it began.
+    /// The time and RNG draw of the start.
     pub start: Moment,
-    /// What happened then, in order.
+    /// The steps, in order.
     pub steps: Vec<Step>,
-    /// How it failed, if it did: the last step is to blame.
+    /// Description of the failure, if the battle failed at its last step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
 }
 
-/// Rules by name.
+/// Identifies a version of the rules.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Played {
     /// The pack's id.
     pub id: String,
     /// The pack's version.
     pub version: String,
-    /// Of the JavaScript: 64 hexadecimal digits.
+    /// The bundle's digest: 64 hexadecimal digits.
     pub digest: String,
-    /// The interpreter.
+    /// The interpreter's name and version.
     pub engine: String,
 }
 
@@ -53,50 +54,50 @@ impl From<&Bundle> for Played {
     }
 }
 
-/// A player, as the rules get one.
+/// A player, as passed to the rules.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Player {
     /// The account's id.
     pub id: String,
     /// The account's name.
     pub name: String,
-    /// What was queued with.
+    /// The team that the player queued with.
     pub team: Json,
 }
 
-/// When something happened.
+/// The time and RNG draw of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Moment {
-    /// From which number of [`crate::chance::seed_of`] chance was drawn.
+    /// The input number passed to [`crate::chance::seed_of`].
     pub draw: u32,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub at: u64,
 }
 
-/// One thing that happened.
+/// One step of a battle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Step {
-    /// When.
+    /// The time and RNG draw.
     #[serde(flatten)]
     pub moment: Moment,
-    /// To or by whom: 0 or 1.
+    /// The player's seat: 0 or 1.
     pub seat: usize,
-    /// What.
+    /// The action.
     #[serde(flatten)]
     pub deed: Deed,
-    /// Why a player left. Older files have none, which stands for `surrender`.
+    /// The reason why a player left. Older files have none, which means `surrender`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// What can happen to a battle.
+/// A player's action in a battle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Deed {
-    /// A choice, as it was offered.
+    /// A choice, exactly as it was offered.
     Choose(Json),
-    /// His time was up.
+    /// The player ran out of time.
     Timeout(bool),
-    /// He was gone for good.
+    /// The player left permanently.
     Leave(bool),
 }

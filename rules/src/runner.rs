@@ -1,8 +1,8 @@
-//! The process in which rules run, from both sides: [`serve`] is what it does, a [`Runner`] is how the server speaks to it.
+//! The process in which rules run. [`serve`] is its main loop, and [`Runner`] is the server's client for it.
 //!
-//! It is a process of its own since the interpreter asks only now and then whether it should stop: some built-in functions
-//! of JavaScript can compute for hours in one step. Then the process ends itself, and whoever else played there goes on in
-//! another one.
+//! It is a separate process because the interpreter checks for interruption only occasionally, and some JavaScript
+//! built-ins can run for hours in a single step. In that case the process exits, and its other battles continue in
+//! another runner.
 
 use std::io::{self, BufReader, PipeReader, PipeWriter, Read, Write};
 use std::path::PathBuf;
@@ -23,25 +23,25 @@ use crate::memory::Meter;
 use crate::process::{Pipe, Process};
 use crate::{frames, usage};
 
-/// How a runner ends that did not come back from a call.
+/// Exit code of a runner whose call did not return.
 const HUNG: u8 = 75;
-/// How often it is looked whether one does.
+/// Interval between watchdog checks.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
 
-/// How an answer that reports an exception begins.
+/// Prefix of a reply that reports an exception.
 const FAULT: &[u8] = b"{\"fault\"";
 const OUT_OF_MEMORY: &str = "InternalError: out of memory";
 
 /// How runners are started.
 #[derive(Clone, Debug)]
 pub enum Launch {
-    /// By this program with these arguments, which calls [`serve`].
+    /// As a child process with this program and these arguments. The program must call [`serve`].
     Process(PathBuf, Vec<String>),
-    /// In a thread of this process: nobody ends one that hangs. For tests.
+    /// As a thread of this process, which cannot be killed if it hangs. For tests.
     Thread,
 }
 
-/// What a runner is told first.
+/// The first frame sent to a runner.
 #[derive(Serialize, Deserialize)]
 struct Order {
     file: String,
@@ -51,24 +51,24 @@ struct Order {
 /// The frame before each request.
 #[derive(Serialize, Deserialize)]
 struct CallHeader {
-    /// CPU time that the call may take.
+    /// CPU time limit for the call, in milliseconds.
     ms: u64,
     /// Battles to free first.
     dropped: Vec<u64>,
 }
 
-/// What a call has used: the frame before each answer.
+/// The resources that a call used. Sent as the frame before each reply.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Cost {
     pub(crate) cpu: Duration,
     /// Bytes; negative if the heap has shrunk.
     pub(crate) heap_growth: isize,
-    /// Whether the process has gone beyond its memory limit.
+    /// Whether the process exceeded its memory limit.
     is_out_of_memory: bool,
 }
 
-/// Loads the bundle that comes first and answers calls until there are no more. `is_alone`: this process does nothing else,
-/// so it may end itself.
+/// Reads and loads a bundle, then serves calls until the input ends. `is_alone` means that this process does nothing
+/// else, so it may exit when a call hangs.
 pub fn serve(calls: impl Read, mut answers: impl Write, is_alone: bool) -> io::Result<()> {
     let mut calls = BufReader::new(calls);
     let Some(order) = frames::read(&mut calls)? else { return Ok(()) };
@@ -118,7 +118,7 @@ pub fn serve(calls: impl Read, mut answers: impl Write, is_alone: bool) -> io::R
     served.map_err(io::Error::other)?
 }
 
-/// Ends the process if a call does not come back.
+/// Exits the process if a call passes its deadline.
 fn watch(deadline: &AtomicU64) {
     loop {
         thread::sleep(WATCH_EVERY);
@@ -129,24 +129,24 @@ fn watch(deadline: &AtomicU64) {
     }
 }
 
-/// A runner, as the server has it.
+/// The server's connection to a runner.
 pub(crate) struct Runner {
     calls: Pipe<PipeWriter>,
     answers: BufReader<Pipe<PipeReader>>,
     process: Arc<Process>,
 }
 
-/// Why a runner gave no answer.
+/// Error returned when a runner is lost and a call has no reply.
 pub(crate) enum Lost {
-    /// It had gone before it was asked.
+    /// The runner was gone before the call.
     Before,
-    /// It went while it was asked, and this is why.
+    /// The runner was lost during the call, for this reason.
     Meanwhile(Fault),
-    /// It reached its memory limit during the call. Holds the fault to report if no other battle was there.
+    /// The runner reached its memory limit during the call. Holds the error to report if it ran no other battle.
     OutOfMemory(Fault),
 }
 
-/// An answer that has not been parsed yet.
+/// A reply that has not been parsed yet.
 pub(crate) struct Reply {
     pub(crate) cost: Cost,
     answer: Vec<u8>,
@@ -158,7 +158,7 @@ impl Reply {
         read(&self.answer, self.ms)
     }
 
-    /// The fault to report if the call ran out of memory.
+    /// Returns the error to report if the call ran out of memory.
     fn out_of_memory(&self) -> Option<Fault> {
         let thrown = self.answer.starts_with(FAULT).then(|| self.read::<IgnoredAny>().err());
         match thrown.flatten() {
@@ -180,13 +180,13 @@ impl Reply {
 }
 
 impl Runner {
-    /// Starts one and loads the bundle.
+    /// Starts a runner and loads the bundle.
     pub(crate) fn start(
         launch: &Launch,
         bundle: &Bundle,
         limits: Limits,
     ) -> Result<(Self, About), Fault> {
-        let gone = |error: io::Error| Fault::Gone(format!("can't be started: {error}"));
+        let gone = |error: io::Error| Fault::Gone(format!("failed to start: {error}"));
         let mut runner = Self::launch(launch).map_err(gone)?;
         let order = Order { file: bundle.file.clone(), limits };
         let order = serde_json::to_vec(&order).map_err(|error| gone(error.into()))?;
@@ -206,7 +206,7 @@ impl Runner {
                 Command::new(program)
                     .args(arguments)
                     .env_clear()
-                    // Dates are the same everywhere.
+                    // Use the same time zone on every node.
                     .env("TZ", "UTC0")
                     .stdin(calls_there)
                     .stdout(answers_there)
@@ -246,7 +246,7 @@ impl Runner {
             .map_err(|error| Lost::Meanwhile(self.end(&error, ms)))?;
         usage::count_call(reply.cost.cpu);
         if let Some(fault) = reply.out_of_memory() {
-            // The failed allocation may have left anything half done, including what battles share.
+            // The failed allocation may have left any data inconsistent, including data shared between battles.
             self.process.discard();
             return Err(Lost::OutOfMemory(fault));
         }
@@ -263,18 +263,18 @@ impl Runner {
         frames::read(&mut self.answers)?.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
     }
 
-    /// Ends the process after a failure of its pipes, and says why it failed.
+    /// Kills the process after a pipe error, and returns the cause of the failure.
     fn end(&self, error: &io::Error, ms: u64) -> Fault {
         if error.kind() == io::ErrorKind::TimedOut {
             self.process.discard();
-            return Fault::Gone("hangs without computing".into());
+            return Fault::Gone("hangs without using CPU".into());
         }
         match self.process.discard_and_wait() {
             Some(status) if status.code() == Some(HUNG.into()) => {
                 Fault::TooLong(Hang { ms, stack: String::new() })
             }
-            Some(status) => Fault::Gone(format!("has ended: {status}")),
-            None => Fault::Gone("has ended".into()),
+            Some(status) => Fault::Gone(format!("exited: {status}")),
+            None => Fault::Gone("exited".into()),
         }
     }
 }
@@ -283,7 +283,7 @@ fn milliseconds(time: Duration) -> u64 {
     time.as_millis().try_into().unwrap_or(u64::MAX)
 }
 
-/// An answer of the host. What is no JSON is the stack of a call that took too long.
+/// Parses a reply from the host. Anything that is not a JSON object is the stack trace of a call that timed out.
 fn read<T: DeserializeOwned>(answer: &[u8], ms: u64) -> Result<T, Fault> {
     if !answer.starts_with(b"{") {
         let stack = String::from_utf8_lossy(answer).into_owned();
@@ -295,5 +295,5 @@ fn read<T: DeserializeOwned>(answer: &[u8], ms: u64) -> Result<T, Fault> {
         return Err(Fault::Thrown { message, stack, log });
     }
     serde_json::from_slice(answer)
-        .map_err(|error| Fault::Gone(format!("gave an answer that can't be read: {error}")))
+        .map_err(|error| Fault::Gone(format!("sent an invalid reply: {error}")))
 }

@@ -1,5 +1,5 @@
-//! A battle in somebody's hand: played step by step, taken back, and played again by other rules. Authors' tools are
-//! made of it.
+//! A local battle that can be played step by step, rewound, and replayed with other rules. The author tools are built
+//! on it.
 
 use std::sync::Arc;
 
@@ -12,48 +12,48 @@ use crate::desk::{Desk, Moment as Wanted};
 use crate::pool::Pool;
 use crate::record::{Deed, Moment, Played, Player, RECORD_FORMAT, Record, Step};
 
-/// All who may look.
+/// Every viewer.
 const ALL: [Viewer; 4] = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Spectator, Viewer::Report];
 
-/// A battle with its record and the answers so far.
+/// A battle with its record and the replies so far.
 pub struct Table {
     pool: Arc<Pool>,
     desk: Desk,
     seed: [u8; 16],
     record: Record,
-    /// What the start came to, and each step after it.
+    /// The replies to the start and to each step.
     answers: Vec<Answer>,
-    /// Whether views and checks are taken with each step.
+    /// Whether views and checks are requested with each step.
     is_observed: bool,
 }
 
-/// Why a step was not taken.
+/// Error returned when a step cannot be played.
 #[derive(Debug, thiserror::Error)]
 pub enum Refused {
-    /// It is not among what this player may choose now.
+    /// The choice is not currently offered to this player.
     #[error("player {seat} may not choose {choice} now")]
     NotOffered {
-        /// Who.
+        /// The player's seat.
         seat: usize,
-        /// What.
+        /// The rejected choice.
         choice: Json,
     },
-    /// The rules failed: this table is at its end, and may be taken back.
+    /// The rules failed. The battle cannot continue, but can be rewound.
     #[error(transparent)]
     Fault(#[from] Fault),
 }
 
-/// Why a recorded battle could not be played to its last step.
+/// The reason why a recorded battle could not be replayed to its last step.
 #[derive(Debug)]
 pub struct Stopped {
-    /// Place of the step among the record's steps that was not taken.
+    /// Index in the record of the step that could not be played.
     pub step: usize,
-    /// Why.
+    /// The error of that step.
     pub why: Refused,
 }
 
 impl Table {
-    /// Begins a battle at this time.
+    /// Starts a battle at time `at`.
     pub fn begin(
         pool: Arc<Pool>,
         players: [Player; 2],
@@ -73,12 +73,13 @@ impl Table {
         Self::open(pool, record, true)
     }
 
-    /// Begins the battle of a record that has no steps, as a node plays it at which nobody looks.
+    /// Starts the battle of a record that has no steps, without views or checks, as on a node with no viewers.
     pub(crate) fn unobserved(pool: Arc<Pool>, opening: &Record) -> Result<Self, Fault> {
         Self::open(pool, opening.clone(), false)
     }
 
-    /// Saves the battle and goes on with a loaded copy, whose answer has all views. False if the rules did not save.
+    /// Saves the battle and continues with a loaded copy, whose reply has all views. Returns false if the rules did not
+    /// save.
     pub(crate) fn restore(&mut self) -> Result<bool, Fault> {
         let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
         let seed = seed_of(&self.seed, last.draw);
@@ -97,7 +98,7 @@ impl Table {
         Ok(true)
     }
 
-    /// Plays a record again, as far as these rules allow.
+    /// Replays a record as far as these rules allow.
     pub fn replay(pool: Arc<Pool>, record: &Record) -> Result<(Self, Option<Stopped>), Fault> {
         let begun = Record {
             rules: Played::from(&**pool.bundle()),
@@ -140,7 +141,7 @@ impl Table {
         self.desk.ask(order, if self.is_observed { &wanted } else { &unobserved })
     }
 
-    /// One more step of a record. After a fault the table stands where it stood, but can only be taken back.
+    /// Plays a recorded step. After an error in the rules, the record is unchanged, but the battle can only be rewound.
     pub fn take(&mut self, step: Step) -> Result<(), Refused> {
         let seat = step.seat;
         let answer = match &step.deed {
@@ -161,59 +162,59 @@ impl Table {
         Ok(())
     }
 
-    /// The same, now.
+    /// Plays a new step at time `at`.
     pub fn play(&mut self, seat: usize, deed: Deed, at: u64) -> Result<(), Refused> {
         let last = self.record.steps.last().map_or(self.record.start, |step| step.moment);
         let moment = Moment { draw: last.draw.wrapping_add(1), at: at.max(last.at) };
         self.take(Step { moment, seat, deed, reason: None })
     }
 
-    /// The choice as it is offered, if it is.
+    /// Returns the offered choice that equals `choice`, if any.
     fn offered(&self, seat: usize, choice: &Json) -> Option<Box<RawValue>> {
         let offers = self.offers().get(seat)?;
         let read = |offer: &RawValue| serde_json::from_str::<Json>(offer.get());
         offers.iter().find(|offer| read(offer).is_ok_and(|offer| offer == *choice)).cloned()
     }
 
-    /// Keeps so many steps behind the start.
+    /// Rewinds the battle to its first `steps` steps.
     pub fn back(self, steps: usize) -> Result<Self, Fault> {
         let Self { pool, mut record, .. } = self;
         record.steps.truncate(steps);
         Self::replay(pool, &record).map(|(table, _)| table)
     }
 
-    /// The battle so far.
+    /// Returns the record so far.
     pub fn record(&self) -> &Record {
         &self.record
     }
 
-    /// By which rules it is played.
+    /// Returns the pool that runs the battle's rules.
     pub fn pool(&self) -> &Arc<Pool> {
         &self.pool
     }
 
-    /// Lets go of what came of all steps but the last: nobody looks back on this battle.
+    /// Drops all replies but the last, for callers that do not need the history.
     pub fn forget(&mut self) {
         self.answers.drain(..self.answers.len() - 1);
     }
 
-    /// What the start came to, and each step after it, as far as that was not [forgotten](Self::forget).
+    /// Returns the replies to the start and to each step, except those that were [dropped](Self::forget).
     pub fn answers(&self) -> &[Answer] {
         &self.answers
     }
 
-    /// What the last step came to.
+    /// Returns the latest reply.
     pub fn last(&self) -> &Answer {
-        // The start is always there.
+        // There is always at least one reply.
         &self.answers[self.answers.len() - 1]
     }
 
-    /// What each player may choose now.
+    /// Returns the choices now offered to each player.
     pub fn offers(&self) -> &Offers {
         &self.last().choices
     }
 
-    /// How it ended.
+    /// Returns the result, if the battle has ended.
     pub fn end(&self) -> Option<&End> {
         self.last().end.as_ref()
     }

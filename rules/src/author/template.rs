@@ -1,4 +1,4 @@
-//! `serverv2 rules new`: writes a small game into a new folder, for an author to change.
+//! `serverv2 rules new`: writes a small starter game into a new directory.
 
 use std::fs;
 use std::io::{self, Write};
@@ -14,7 +14,7 @@ macro_rules! files {
     };
 }
 
-/// All files of the game.
+/// The files of the template.
 const FILES: &[(&str, &[u8])] = files![
     ".gitignore",
     "README.md",
@@ -28,27 +28,27 @@ const FILES: &[(&str, &[u8])] = files![
     "src/rules.ts",
     "tsconfig.json",
 ];
-/// What it is called in there.
+/// The example's name and title in those files, which are replaced with the new game's.
 const NAME: &str = "\"harbour\"";
 const TITLE: &str = "# Harbour";
-/// Characters of a pack's id.
+/// Maximum length of a pack id, in characters.
 const NAME_MAX: usize = 64;
 
-/// Why no game was written. Nothing is left of it.
+/// Error returned by [`create`]. A partially written game is removed.
 #[derive(Debug, thiserror::Error)]
 pub enum CreateError {
-    /// Somebody's files are there.
-    #[error("{} is not empty: it has {}", .0.display(), .1)]
+    /// The directory already contains files.
+    #[error("{} is not empty: it contains {}", .0.display(), .1)]
     NotEmpty(PathBuf, String),
-    /// The folder can't be made, or a file in it can't be written.
+    /// The directory cannot be created, or a file in it cannot be written.
     #[error("{}: {}", .0.display(), .1)]
     Unwritable(PathBuf, io::Error),
-    /// Nobody hears what comes next.
+    /// The game was created, but printing the next steps failed.
     #[error(transparent)]
     Untold(#[from] io::Error),
 }
 
-/// Writes the game, names it after its folder, and says what to do next.
+/// Writes the game, names it after its directory, and prints the next steps.
 pub fn create(folder: &Path, colours: bool, out: &mut dyn Write) -> Result<(), CreateError> {
     let mut made = Made::default();
     let title = match write(folder, &mut made) {
@@ -61,14 +61,14 @@ pub fn create(folder: &Path, colours: bool, out: &mut dyn Write) -> Result<(), C
     let paint = Paint { colours };
     let place = shell(&folder.to_string_lossy());
     let enter = if place == "." { String::new() } else { format!("cd {place} && ") };
-    let has = "has a small card game, whose rules are yours to change.";
+    let has = "now contains a small card game whose rules you can edit.";
     writeln!(out, "{} {has}\n", paint.bold(&title))?;
     let commands = [
         (format!("serverv2 dev --packs-dir {place}"), "play it"),
-        (format!("serverv2 rules test {place}"), "look for mistakes in it"),
+        (format!("serverv2 rules test {place}"), "test it with random battles"),
         (
             format!("{enter}npm install && npm run watch"),
-            "make rules.js anew whenever you save (with Node)",
+            "rebuild rules.js on every save (needs Node)",
         ),
     ];
     let widest = commands.iter().map(|(command, _)| command.width()).max().unwrap_or_default();
@@ -78,7 +78,7 @@ pub fn create(folder: &Path, colours: bool, out: &mut dyn Write) -> Result<(), C
     Ok(())
 }
 
-/// What was made so far, in order.
+/// The directories and files created so far, in order.
 #[derive(Default)]
 struct Made {
     folders: Vec<PathBuf>,
@@ -86,7 +86,7 @@ struct Made {
 }
 
 impl Made {
-    /// This folder, with those that it is in.
+    /// Creates a directory and its missing parents.
     fn folder(&mut self, folder: &Path) -> io::Result<()> {
         if folder.as_os_str().is_empty() || folder.is_dir() {
             return Ok(());
@@ -105,7 +105,7 @@ impl Made {
         file.write_all(bytes)
     }
 
-    /// Only what was made here goes; what can't be removed was never whole anyway.
+    /// Removes only what was created here. Best effort: errors are ignored.
     fn undo(self) {
         for file in self.files {
             _ = fs::remove_file(file);
@@ -116,7 +116,7 @@ impl Made {
     }
 }
 
-/// Gives back the folder's own name.
+/// Writes the files and returns the directory's name.
 fn write(folder: &Path, made: &mut Made) -> Result<String, CreateError> {
     let unwritable = |path: &Path| {
         let path = path.to_owned();
@@ -128,7 +128,7 @@ fn write(folder: &Path, made: &mut Made) -> Result<String, CreateError> {
         let name = entry.map_err(unwritable(folder))?.file_name();
         return Err(CreateError::NotEmpty(folder.to_owned(), plain(&name.to_string_lossy())));
     }
-    // `.` has a name, too.
+    // Canonicalise to get a name for paths such as `.`.
     let whole = folder.canonicalize().map_err(unwritable(folder))?;
     let title = whole.file_name().unwrap_or_default().to_string_lossy().into_owned();
     for (name, bytes) in FILES {
@@ -141,7 +141,7 @@ fn write(folder: &Path, made: &mut Made) -> Result<String, CreateError> {
     Ok(title)
 }
 
-/// The file with the names of this game instead of the example's.
+/// Returns the file's contents with the example's name replaced by this game's.
 fn named(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
     let (from, to) = match file {
         "pack.json" | "package.json" => (NAME, format!("\"{}\"", package_name(title))),
@@ -151,7 +151,7 @@ fn named(file: &str, bytes: &[u8], title: &str) -> Vec<u8> {
     String::from_utf8_lossy(bytes).replacen(from, &to, 1).into_bytes()
 }
 
-/// A name as npm and packs take it: small letters, digits and dashes.
+/// Converts a title to a valid npm package name and pack id: lower-case letters, digits and hyphens.
 fn package_name(title: &str) -> String {
     let plain = title.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric(), "-");
     let words: Vec<&str> = plain.split('-').filter(|word| !word.is_empty()).collect();
@@ -160,7 +160,7 @@ fn package_name(title: &str) -> String {
     if name.is_empty() || name == "node-modules" { "game".into() } else { name.into() }
 }
 
-/// A folder's name as a title: `tide-pool` is Tide pool.
+/// Converts a directory name to a title: `tide-pool` becomes "Tide pool".
 fn headline(title: &str) -> String {
     let text = plain(title).replace(['-', '_'], " ");
     let mut letters = text.trim().chars();

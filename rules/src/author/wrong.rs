@@ -1,4 +1,4 @@
-//! What can be wrong with a battle, and how it is noticed.
+//! Problems that a battle can have, and the checks that detect them.
 
 use serde_json::Value as Json;
 
@@ -8,75 +8,75 @@ use crate::bundle::Bundle;
 use crate::call::{Answer, Fault, Hang, Viewer};
 use crate::record::Player;
 
-/// Something that must not be in a battle.
+/// A problem found in a battle.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Wrong {
-    /// The rules threw an exception, computed for too long, or took their interpreter with them.
+    /// The rules threw an exception, exceeded their time limit, or crashed their interpreter.
     Fault(Fault),
-    /// The author's own `invariant` says so.
+    /// The author's `invariant` reported a violation.
     Invariant(String),
-    /// A player sees what `hidden` names.
+    /// A player can see a value that `hidden` lists for them.
     Shown {
-        /// Who sees it.
+        /// The player's seat.
         seat: usize,
-        /// What he should not see.
+        /// The leaked value.
         what: Json,
-        /// Where he sees it.
+        /// The location of the leak.
         place: String,
     },
-    /// Spectators see what `hidden` names for a player.
+    /// Spectators can see a value that `hidden` lists for a player.
     ShownToSpectators {
-        /// What they should not see.
+        /// The leaked value.
         what: Json,
-        /// Where they see it.
+        /// The location of the leak.
         place: String,
     },
-    /// An export or a return value is not what `rules.d.ts` asks for. One line for each mistake.
+    /// An export or a return value does not conform to `rules.d.ts`. Contains one line per mistake.
     Misuse(String),
-    /// The battle comes out differently where no views are taken, or after `save` and `load`.
+    /// The battle has a different result when no views are computed, or after `save` and `load`.
     Diverged {
-        /// What differs first.
+        /// The path of the first difference.
         place: String,
-        /// What it is in the battle as it is usually played.
+        /// The value in the normal run.
         usual: String,
-        /// What it is in the other one.
+        /// The value in the second run.
         twin: String,
-        /// Whether the other one had been saved and loaded.
+        /// Whether the second run had been saved and loaded.
         is_restored: bool,
     },
-    /// Nobody may choose, and the battle has not ended.
+    /// Neither player has a choice, but the battle has not ended.
     Stuck,
-    /// It does not end.
+    /// The battle reached the step limit.
     Endless,
-    /// A choice is longer than clients may send.
+    /// A choice is larger than clients may send.
     LongChoice {
-        /// Who may choose it.
+        /// The seat to which it is offered.
         seat: usize,
-        /// Its length.
+        /// Its size.
         bytes: usize,
-        /// How it begins.
+        /// The start of the choice.
         choice: String,
     },
-    /// Beside other battles it comes out differently.
+    /// The battle's result depends on other battles in the same interpreter.
     Unsteady {
-        /// What differs first.
+        /// The path of the first difference.
         place: String,
-        /// What it is in an interpreter that plays nothing else.
+        /// The value in an interpreter with no other battles.
         alone: String,
-        /// What it is in one that plays others, too.
+        /// The value in a shared interpreter.
         beside: String,
     },
 }
 
 impl Wrong {
-    /// What it is, in one line.
+    /// Returns a one-line summary. Battle files store it as the start of `fault`, and replays compare against it.
     pub fn title(&self) -> String {
         match self {
             Self::Fault(Fault::Thrown { .. }) => "The rules throw an exception".into(),
             Self::Fault(Fault::TooLong(_)) => "The rules compute for too long".into(),
             Self::Fault(Fault::Gone(_)) => "The rules' interpreter breaks down".into(),
-            Self::Invariant(_) => "The state is wrong".into(),
-            Self::Shown { seat, .. } => format!("Player {seat} sees what is hidden from him"),
+            Self::Invariant(_) => "The state violates an invariant".into(),
+            Self::Shown { seat, .. } => format!("Player {seat} sees what is hidden from them"),
             Self::ShownToSpectators { .. } => "Spectators see what is hidden from a player".into(),
             Self::Misuse(_) => "The rules do not follow rules.d.ts".into(),
             Self::Diverged { is_restored: true, .. } => {
@@ -85,7 +85,7 @@ impl Wrong {
             Self::Diverged { .. } => {
                 "The battle comes out differently when nobody looks at it".into()
             }
-            Self::Stuck => "Nobody may choose, and the battle has not ended".into(),
+            Self::Stuck => "Neither player has a choice, but the battle has not ended".into(),
             Self::Endless => {
                 format!("The battle has not ended after {} steps", count(STEPS_MAX as u64))
             }
@@ -93,26 +93,26 @@ impl Wrong {
                 format!("A choice has more than {} bytes", count(CHOICE_BYTES_MAX as u64))
             }
             Self::Unsteady { .. } => {
-                "The battle comes out differently when others are played beside it".into()
+                "The battle's result depends on other battles".into()
             }
         }
     }
 
-    /// More of it, a line for each thing; nothing if the title says it all.
+    /// Returns the details, one per line. Empty if the title is sufficient.
     pub fn details(&self) -> Vec<String> {
         match self {
             Self::Fault(fault) => vec![fault.to_string()],
-            Self::Invariant(said) => vec![format!("invariant() says: {said}")],
+            Self::Invariant(said) => vec![format!("invariant() returned: {said}")],
             Self::Misuse(mistakes) => mistakes.lines().map(str::to_owned).collect(),
             Self::Diverged { place, usual, twin, is_restored } => {
                 let (label, advice) = match is_restored {
                     true => (
                         "restored",
-                        "save() must keep all of the state, and like view() and changes() must not change it.",
+                        "save() must include the whole state and, like view() and changes(), must not modify it.",
                     ),
                     false => (
                         "unwatched",
-                        "view(), changes(), invariant() and hidden() must not change the state.",
+                        "view(), changes(), invariant() and hidden() must not modify the state.",
                     ),
                 };
                 vec![
@@ -126,10 +126,10 @@ impl Wrong {
                 vec![format!("{} is in {place}", short_value(what, 60))]
             }
             Self::Stuck => {
-                vec!["choices() gives nothing for either player, and end() neither.".into()]
+                vec!["choices() returns nothing for either player, and end() returns no result.".into()]
             }
             Self::Endless => {
-                vec!["end() gives nothing. The server ends such a battle without a winner.".into()]
+                vec!["end() returns no result. The server ends such a battle without a winner.".into()]
             }
             Self::LongChoice { seat, bytes, choice } => {
                 vec![format!("player {seat} may choose {choice} ({bytes} bytes)")]
@@ -137,12 +137,12 @@ impl Wrong {
             Self::Unsteady { place, alone, beside } => vec![
                 format!("{place} differs:"),
                 format!("  alone          {alone}"),
-                format!("  beside others  {beside}"),
+                format!("  with others    {beside}"),
             ],
         }
     }
 
-    /// The whole of it as a record keeps it.
+    /// Returns the full description, as stored in a record.
     pub fn text(&self, bundle: &Bundle) -> String {
         let mut lines = vec![self.title()];
         lines.extend(self.details());
@@ -151,7 +151,7 @@ impl Wrong {
         lines.join("\n")
     }
 
-    /// Where the rules were, as the interpreter says it; empty if nothing stopped them there.
+    /// Returns the interpreter's stack trace. Empty unless the rules threw or were interrupted.
     pub(super) fn stack(&self) -> &str {
         match self {
             Self::Fault(Fault::Thrown { stack, .. } | Fault::TooLong(Hang { stack, .. })) => stack,
@@ -159,11 +159,11 @@ impl Wrong {
         }
     }
 
-    /// Equal for things that are wrong in the same way, whatever the names and numbers are.
+    /// Returns a key that is equal for problems of the same kind, regardless of the names and numbers in them.
     pub(super) fn way(&self) -> String {
         let unnumbered = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "");
         match self {
-            // The places say more than the message, which may name something else each time.
+            // Stack frames are more stable than the message, which may name a different value each time.
             Self::Fault(Fault::Thrown { message, stack, .. }) => {
                 let places: Vec<&str> = stack.lines().take(3).collect();
                 if places.is_empty() { unnumbered(message) } else { places.join("\n") }
@@ -176,7 +176,8 @@ impl Wrong {
     }
 }
 
-/// What is wrong with a state of a battle of these two. `has_left`: a player is gone, so the battle is over whatever the rules say.
+/// Checks a reply and returns the first problem. With `has_left`, a player has left, so the battle is over regardless
+/// of the rules.
 pub(super) fn judged(answer: &Answer, players: &[Player; 2], has_left: bool) -> Option<Wrong> {
     if let Some(said) = answer.broken.as_ref().and_then(|broken| broken.wrong.clone()) {
         return Some(Wrong::Invariant(said));
@@ -196,16 +197,16 @@ pub(super) fn judged(answer: &Answer, players: &[Player; 2], has_left: bool) -> 
     })
 }
 
-/// Whether this player finds anything that he must not.
+/// Checks whether a hidden value reaches the player in `seat`.
 fn shown(answer: &Answer, seat: usize, team: &Json) -> Option<Wrong> {
     let (what, place) = secret_shown(answer, Viewer::Seat(seat), &secrets(answer, seat, team))?;
     Some(Wrong::Shown { seat, what, place })
 }
 
-/// What `hidden` names for a seat, as far as it can be searched for.
+/// Returns the values that `hidden` lists for a seat, without those that cannot be searched for.
 pub(super) fn secrets<'a>(answer: &'a Answer, seat: usize, team: &Json) -> Vec<&'a Json> {
     let hidden = answer.broken.iter().flat_map(|broken| &broken.hidden[seat]);
-    // What is everywhere names nothing.
+    // Null, booleans and empty values would match everywhere.
     let names_something = |it: &&Json| match it {
         Json::Null | Json::Bool(_) => false,
         Json::String(text) => !text.is_empty(),
@@ -214,11 +215,11 @@ pub(super) fn secrets<'a>(answer: &'a Answer, seat: usize, team: &Json) -> Vec<&
         Json::Number(_) => true,
     };
     let hidden = hidden.filter(names_something);
-    // What he brought himself he may see, even if the other one has the same.
+    // A player may see their own team, even if the opponent's has the same values.
     hidden.filter(|it| find(team, &[*it]).is_none()).collect()
 }
 
-/// The first of the `hidden` things that reaches a viewer, and where it is.
+/// Returns the first of the `hidden` values that reaches a viewer, and its location.
 pub(super) fn secret_shown(
     answer: &Answer,
     viewer: Viewer,
@@ -234,7 +235,7 @@ pub(super) fn secret_shown(
         Some((what.clone(), place))
     };
     let name = viewer.name();
-    let whose = if viewer == Viewer::Spectator { "their view" } else { "his view" };
+    let whose = if viewer == Viewer::Spectator { "their view" } else { "their view" };
     if let Some(shown) = answer.views.get(name).and_then(|view| found(view, whose)) {
         return Some(shown);
     }
@@ -258,13 +259,14 @@ pub(super) fn secret_shown(
     })
 }
 
-/// A part of a path.
+/// A segment of a JSON path.
 enum Part<'a> {
     Key(&'a str),
     Place(usize),
 }
 
-/// The first place with any of these things: a text as a part of any text, everything else as it is.
+/// Returns the first occurrence of any of the values, with its path. Strings match as substrings, and other values by
+/// equality.
 fn find<'a>(value: &Json, things: &[&'a Json]) -> Option<(String, &'a Json)> {
     let mut parts = Vec::new();
     let thing = walk(value, things, &mut parts)?;
@@ -275,7 +277,7 @@ fn find<'a>(value: &Json, things: &[&'a Json]) -> Option<(String, &'a Json)> {
     Some((path, thing))
 }
 
-/// The path comes together on the way back, the innermost part first: most places have nothing.
+/// Searches recursively. Builds the path while unwinding, innermost segment first, because most searches find nothing.
 fn walk<'a, 'b>(
     value: &'b Json,
     things: &[&'a Json],
