@@ -1,16 +1,16 @@
-//! Where the battles seen by this node are played: replicas on worker threads, away from sockets and Raft.
+//! Runs this node's battle replicas on worker threads, separate from sockets and Raft.
 //!
-//! Each room belongs to one worker, which takes orders from its mailbox (`host/mailbox.rs`). Nobody
-//! waits for a worker, and what the log decided is never dropped on the way to it: orders that wait are
-//! gathered room by room. So a slow engine delays its own worker's battles and nothing else. After a gap
-//! in the effect feed the workers compare their replicas with the replicated state.
+//! Each room belongs to one worker, which takes work from its mailbox (`host/mailbox.rs`). Callers never wait for a
+//! worker, and committed changes are not dropped on the way to it: pending work is merged per room. A slow engine
+//! therefore only delays its own worker's battles. After a gap in the effect feed, the workers reconcile their replicas
+//! with the replicated state.
 //!
-//! A replica is kept where sockets watch it and where its room has its home; elsewhere it is dropped
-//! some seconds after the last socket went (`host/room.rs`), and built again from set-up and inputs when
-//! one comes. So a node keeps at most one for each room of the cluster, of which there are at most
-//! [`ROOMS_MAX`](serverv2_machine::limits::ROOMS_MAX): there is no bound of its own, since a node that
-//! refused a battle to a socket would stick it. One that fails or differs is repaired (`host/repair.rs`).
-//! Replays run beside the workers (`host/background.rs`).
+//! A node keeps a replica while it has sockets in the room or is the room's coordinator. Otherwise it drops the replica
+//! a few seconds after the last socket leaves (`host/room.rs`), and rebuilds it from the setup and inputs when a socket
+//! joins. A node thus has at most one replica per room, and the cluster has at most
+//! [`ROOMS_MAX`](serverv2_machine::limits::ROOMS_MAX) rooms. There is no separate limit, because a node that refused to
+//! open a replica for a socket would stall the battle. A replica that fails or diverges is repaired (`host/repair.rs`).
+//! Replays run on a background thread (`host/background.rs`).
 
 mod background;
 mod due;
@@ -40,7 +40,7 @@ pub use self::mailbox::{Cause, Ending, Opening, Watcher};
 pub use self::room::Statement;
 pub use super::replica::Audience;
 
-/// Does something by which sockets are told several things, and hands these over at once.
+/// Runs a closure that emits several messages to sockets, and flushes them as one batch.
 pub type Together = Arc<dyn Fn(&mut dyn FnMut()) + Send + Sync>;
 
 struct WorkerHandle {
@@ -48,14 +48,14 @@ struct WorkerHandle {
     replicas: Arc<AtomicUsize>,
 }
 
-/// See the module's text.
+/// Handle to the worker threads that run this node's battle replicas.
 pub struct BattleHost {
     workers: Vec<WorkerHandle>,
     faults: Arc<Faults>,
 }
 
 impl BattleHost {
-    /// Starts the workers: cores less one, at least one. They end when the host is dropped.
+    /// Starts one worker per core minus one, and at least one. The workers exit when the host is dropped.
     pub fn start(
         cluster: &Cluster,
         engines: &Engines,
@@ -81,12 +81,12 @@ impl BattleHost {
         Ok(Self { workers, faults })
     }
 
-    /// Builds a replica, unless there is one; then its sockets join.
+    /// Builds the room's replica unless it exists, then attaches the given sockets.
     pub fn open(&self, room: RoomId, opening: Opening) {
         self.mailbox(room).write(room, |letter| letter.open(opening));
     }
 
-    /// The battle got an input.
+    /// Delivers a committed input to the room's replica.
     pub fn input(&self, room: RoomId, input: NumberedInput, cause: Cause) {
         self.mailbox(room).write(room, |letter| {
             letter.causes.push((input.number, cause));
@@ -94,66 +94,66 @@ impl BattleHost {
         });
     }
 
-    /// Calls back with what an input came to, as soon as the replica has consumed it. Dropped if too
-    /// many wait for the worker.
+    /// Calls `waiter` with the result of an input once the replica has consumed it. The callback is dropped if too many
+    /// are pending.
     pub fn on_input(&self, room: RoomId, number: u32, waiter: OnInput) {
-        // Dropped here, behind the mailbox's lock.
+        // A rejected callback is dropped here, after the mailbox lock is released.
         let _refused = self.mailbox(room).write(room, |letter| letter.wait(number, waiter));
     }
 
-    /// The end is recorded: what it sent comes before the closing of the room.
+    /// Reports that the battle's end is committed. Its last messages are sent before the room is closed.
     pub fn ended(&self, room: RoomId, ending: Ending) {
         self.mailbox(room).write(room, |letter| letter.end(ending));
     }
 
-    /// What another node's replica makes of the battle; this node's is compared with it.
+    /// Compares this node's replica with a digest published by another node.
     pub fn stated(&self, room: RoomId, statement: Statement) {
         self.mailbox(room).write(room, |letter| letter.state(statement));
     }
 
-    /// The room can't be asked for any more.
+    /// Reports that the room has been removed from the state machine.
     pub fn removed(&self, room: RoomId) {
         self.mailbox(room).write(room, |letter| letter.removed = true);
     }
 
-    /// Another node proposes first from now on.
+    /// Reports that the room has a new coordinator.
     pub fn home_moved(&self, room: RoomId, home: NodeId) {
         self.mailbox(room).write(room, |letter| letter.home = Some(home));
     }
 
-    /// A socket no longer watches.
+    /// Detaches a socket from its seat.
     pub fn detach(&self, room: RoomId, seat: Seat, socket: SocketId) {
         self.mailbox(room).write(room, |letter| letter.leave(seat, socket));
     }
 
-    /// Asks on the room's worker, behind everything ordered before; `None` if there is no such replica.
-    /// Dropped if too many questions wait for the worker.
+    /// Runs `visit` on the room's worker, after all earlier work. It receives `None` if there is no replica. The
+    /// closure is dropped if too many are pending.
     pub fn visit(&self, room: RoomId, visit: impl FnOnce(Option<&mut Replica>) + Send + 'static) {
-        // Dropped here, behind the mailbox's lock.
+        // A rejected closure is dropped here, after the mailbox lock is released.
         let _refused = self.mailbox(room).write(room, |letter| letter.ask(Box::new(visit)));
     }
 
-    /// Runs on the room's worker once its sockets have heard everything ordered before.
+    /// Runs `sequel` on the room's worker, after the messages from all earlier work have been sent to its sockets.
     pub fn after(&self, room: RoomId, sequel: impl FnOnce() + Send + 'static) {
         self.mailbox(room).write(room, |letter| letter.sequels.push(Box::new(sequel)));
     }
 
-    /// Whether a room is being replayed; its orders wait until that is over.
+    /// Whether the room is being replayed. Its pending work is held until the replay finishes.
     pub fn is_replaying(&self, room: RoomId) -> bool {
         self.mailbox(room).holds(room)
     }
 
-    /// Compares all replicas with the replicated state: after a gap in the effect feed.
+    /// Reconciles all replicas with the replicated state. Called after a gap in the effect feed.
     pub fn compare_all(&self) {
         self.workers.iter().for_each(|worker| worker.mailbox.compare());
     }
 
-    /// How many replicas are kept here, those of battles that have just ended among them.
+    /// Returns the number of replicas on this node, including those of battles that have just ended.
     pub fn replicas(&self) -> usize {
         self.workers.iter().map(|worker| worker.replicas.load(Ordering::Relaxed)).sum()
     }
 
-    /// What went wrong with replicas here since the start, by name.
+    /// Returns the replica error counters since startup, by name.
     pub fn faults(&self) -> [(&'static str, u64); 4] {
         self.faults.read()
     }

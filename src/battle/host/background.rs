@@ -1,8 +1,8 @@
-//! Replays run on a second thread, so that a worker's live battles never wait for one.
+//! Runs replays on a second thread, so that they never block a worker's live battles.
 //!
-//! A room needs a replay when a node opens a scripted battle that is under way, when its rules' process has died, and when
-//! its replica is repaired. The room then leaves the worker, and the mailbox holds its orders until it is back. Replays run
-//! one after the other. They share rules processes with live battles call by call.
+//! A room needs a replay when a node opens a scripted battle that is in progress, when its rules process has died, and
+//! when its replica is repaired. The room is then moved out of the worker, and the mailbox holds its work until it
+//! returns. Replays run sequentially. They share rules processes with live battles, one call at a time.
 //!
 //! While a player on this node waits for a replay, the battle's clocks are paused through the Raft log.
 
@@ -26,24 +26,25 @@ use super::repair::{Faults, build, count, play};
 use super::room::{Room, abort};
 use super::worker::Worker;
 
-/// A replay that is over within this time does not pause the clocks: clients show no difference this small.
+/// Replays that finish within this time do not pause the clocks, because clients do not display such a small
+/// difference.
 const UNNOTICED: Duration = Duration::from_millis(100);
-/// Length of one pause, which ends by itself if this node dies, and when it is renewed.
+/// Duration of one pause, and the interval at which it is renewed. A pause expires on its own if this node dies.
 const PAUSE_MS: u32 = 30_000;
 const RENEW_PAUSE: Duration = Duration::from_secs(20);
 
 pub(super) type Job = Box<dyn FnOnce() + Send>;
 
-/// A room that is being replayed.
+/// Placeholder for a room that is being replayed.
 pub(super) struct Absent {
-    /// The worker compared its replicas with the replicated state meanwhile.
+    /// Whether the worker reconciled its replicas with the replicated state during the replay.
     pub(super) missed_comparison: bool,
-    /// Dropping it ends the pause.
+    /// Dropping this ends the pause.
     _pause: oneshot::Sender<()>,
 }
 
 impl Worker {
-    /// Builds a room's replica from its checkpoint and the inputs that no socket here is to hear.
+    /// Builds a room's replica from its checkpoint and the inputs whose messages no local socket needs.
     pub(super) fn open_in_background(
         &mut self,
         id: RoomId,
@@ -63,7 +64,7 @@ impl Worker {
         });
     }
 
-    /// Brings a room's replica up to date after a repair, or into a new rules process.
+    /// Replays a room's inputs after a repair, or into a new rules process.
     pub(super) fn replay_in_background(&mut self, id: RoomId, letter: Letter) {
         let missed = self.missed(id).map(|state| state.inputs);
         let Some(mut room) = self.rooms.remove(&id) else { return };
@@ -90,17 +91,17 @@ impl Worker {
         let mailbox = self.mailbox.clone();
         let job = Box::new(move || {
             let room = catch_unwind(AssertUnwindSafe(work));
-            let room = room.unwrap_or_else(|_| Err("the engine failed".to_owned()));
+            let room = room.unwrap_or_else(|_| Err("the engine panicked".to_owned()));
             mailbox.hand_back(Replayed { id, room, letter });
         });
-        // Without a thread it runs here.
+        // If the thread could not be started, run the replay inline.
         if let Err(SendError(job)) = self.replays.get_or_insert_with(start_thread).send(job) {
             self.replays = None;
             job();
         }
     }
 
-    /// Takes a room back, and follows the orders that waited for it.
+    /// Puts a replayed room back into the worker and processes its held work.
     pub(super) fn take_back(&mut self, Replayed { id, room, letter }: Replayed) {
         if self.absent.remove(&id).is_some_and(|absent| absent.missed_comparison) {
             self.mailbox.compare();
@@ -111,7 +112,7 @@ impl Worker {
                 self.settle_dispute(id);
             }
             Err(reason) => {
-                error!(room.id = %id, %reason, "a battle can't be played here");
+                error!(room.id = %id, %reason, "cannot run a battle on this node");
                 self.propose(abort(id, self.last_number(id).unwrap_or(0)));
             }
         }
@@ -122,24 +123,25 @@ impl Worker {
     }
 }
 
-/// The thread has the priority of the worker that starts it, and ends with it.
+/// Starts the replay thread. It inherits the worker's priority and exits with the worker.
 fn start_thread() -> Sender<Job> {
     let (jobs, queue) = channel::<Job>();
     let thread = std::thread::Builder::new().name("replays".into());
     if let Err(error) = thread.spawn(move || queue.into_iter().for_each(|job| job())) {
-        debug!(%error, "no thread for replays");
+        debug!(%error, "failed to start the replay thread");
     }
     jobs
 }
 
-/// A panic of the engine breaks the replica for good: it is being built from the inputs already.
+/// Replays inputs. An engine panic permanently breaks the replica, because another rebuild would replay the same
+/// inputs.
 fn replay(mut room: Room, inputs: &[NumberedInput], faults: &Faults) -> Room {
     let replica = &mut room.replica;
     replica.be_patient(REPLAY_CPU_FACTOR);
     let all = || inputs.iter().all(|input| play(replica, input));
     if catch_unwind(AssertUnwindSafe(all)).is_err() {
-        let (id, reason) = (room.replica.room(), "the engine failed in a replay");
-        error!(room.id = %id, reason, "a battle can't go on and is aborted");
+        let (id, reason) = (room.replica.room(), "the engine panicked during a replay");
+        error!(room.id = %id, reason, "aborting a battle that cannot continue");
         count(&faults.failed);
         count(&faults.given_up);
         room.replica.mark_broken();
@@ -147,7 +149,7 @@ fn replay(mut room: Room, inputs: &[NumberedInput], faults: &Faults) -> Room {
     room
 }
 
-/// Keeps a battle's clocks paused while a player on this node waits, until the replay is over.
+/// Keeps a battle's clocks paused while a player on this node waits for its replay.
 async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receiver<()>) {
     let mut renew_at: [Option<Instant>; 2] = [None; 2];
     while timeout(UNNOTICED, &mut over).await.is_err() {
@@ -166,7 +168,7 @@ async fn pause_clocks(cluster: Cluster, room: RoomId, mut over: oneshot::Receive
     }
     for (seat, _) in Seat::BOTH.into_iter().zip(renew_at).filter(|(_, at)| at.is_some()) {
         if let Err(error) = cluster.propose(PauseClocks { room, seat, ms: 0 }, None).await {
-            debug!(room.id = %room, %error, "a pause is left to end by itself");
+            debug!(room.id = %room, %error, "failed to end a clock pause; it will expire on its own");
         }
     }
 }

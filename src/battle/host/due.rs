@@ -1,4 +1,4 @@
-//! Looks at a worker's rooms and proposes what is due: ticks, ends, aborts, digests and checkpoints.
+//! Polls a worker's rooms and proposes the commands that are due: ticks, ends, aborts, digests and checkpoints.
 
 use std::cell::LazyCell;
 use std::time::{Duration, Instant};
@@ -12,12 +12,12 @@ use super::repair::count;
 use super::room::{PROPOSE_AGAIN, abort};
 use super::worker::{IDLE, Worker};
 
-/// Longest time between two looks at a room: log time is not this machine's, and its home may have moved.
+/// Maximum interval between polls of a room. Log time may drift from the local clock, and the coordinator may change.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 
 impl Worker {
-    /// Proposes ticks, ends and aborts that are due, and shows states again, where something has happened or it is time
-    /// to look; returns how long to sleep at most.
+    /// Polls the rooms that have changed or whose timer has expired: proposes due commands and resends states. Returns
+    /// the maximum time to sleep before the next call.
     pub(super) fn look_at_rooms(&mut self, touched: Vec<RoomId>) -> Duration {
         let cluster = self.cluster.clone();
         let (now, me) = (cluster.log_time(), cluster.node());
@@ -86,7 +86,7 @@ impl Worker {
         next.map_or(IDLE, |(at, _)| at.saturating_duration_since(Instant::now()))
     }
 
-    /// The rooms whose time has come.
+    /// Removes and returns the rooms whose poll timer has expired.
     fn whose_time_has_come(&mut self) -> Vec<RoomId> {
         let now = Instant::now();
         let mut rooms = Vec::new();
@@ -103,7 +103,8 @@ impl Worker {
     }
 }
 
-/// This node's turn among the live ones, from 1, where it is not the home.
+/// Returns this node's position among the live nodes, starting at 1. It orders proposals for rooms that this node does
+/// not coordinate.
 fn rank_of(cluster: &Cluster) -> u32 {
     let me = cluster.node();
     let before =

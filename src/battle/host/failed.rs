@@ -1,4 +1,4 @@
-//! Battles whose rules have failed here, kept as files: an author can play them again on his own machine.
+//! Saves battles whose rules failed on this node as files, so that the rules' author can replay them locally.
 
 use std::fs;
 use std::io;
@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use serverv2_machine::RoomId;
 use tracing::{error, warn};
 
-/// Files kept; the oldest goes.
+/// Maximum number of saved files. The oldest are deleted first.
 const FILES_MAX: usize = 100;
 
-/// Says that a battle can't go on, and keeps it. A second time it says nothing.
+/// Logs that a battle's rules failed and saves its recording. Does nothing if the file already exists.
 pub(super) fn keep(folder: Option<&Path>, room: RoomId, why: &str, record: Option<String>) {
     let Some(folder) = folder else { return };
     let file = folder.join(format!("{room}.json"));
@@ -20,11 +20,11 @@ pub(super) fn keep(folder: Option<&Path>, room: RoomId, why: &str, record: Optio
     match record.map_or(Ok(()), |record| write(folder, &file, &record)) {
         Ok(()) => error!(
             room.id = %room, %why, file = %file.display(),
-            "the rules have failed and end their battle: `serverv2 rules replay` steps through the file"
+            "the rules failed, ending the battle; use `serverv2 rules replay` to step through the file"
         ),
         Err(problem) => {
-            warn!(room.id = %room, %problem, file = %file.display(), "a failed battle is not kept");
-            error!(room.id = %room, %why, "the rules have failed and end their battle");
+            warn!(room.id = %room, %problem, file = %file.display(), "cannot save the failed battle");
+            error!(room.id = %room, %why, "the rules failed, ending the battle");
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The end of a battle, once more: a page that has not recovered since its player came back plays no `BATTLE_END`. It
-//! shows the lobby at a `roomClosed` that comes long behind the end.
+//! Repeats `roomClosed` for frozen clients. A web client that has not recovered since its player reconnected does not
+//! process `BATTLE_END`, but returns to the lobby on a `roomClosed` that arrives well after the end.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,13 @@ use tokio::time::sleep;
 
 use super::Audience;
 
-/// How long behind the end, in looks at what the player does: pages take what comes within 15 s for a part of the end.
+/// Number of checks of the player's state before repeating the event. Clients treat anything within 15 s as part of the
+/// battle's end.
 const LOOKS: u32 = 16;
 const BETWEEN_LOOKS: Duration = Duration::from_secs(1);
 
-/// Tells this page again that the room is closed, unless its player does something else before: whatever battle he is in
-/// would be closed by it.
+/// Sends `roomClosed` to this client again after a delay, unless the player has moved on by then: the event would close
+/// any new battle that they are in.
 pub(super) fn close_again(
     cluster: &Cluster,
     runtime: &Handle,
@@ -41,7 +42,7 @@ pub(super) fn close_again(
     });
 }
 
-/// Whether a session has queued again, or plays.
+/// Whether a session is queued or in a battle.
 fn goes_on(machine: &Machine, session: &SessionKey) -> bool {
     machine.ticket(session).is_some() || machine.live_seat_of(session).is_some()
 }

@@ -1,16 +1,15 @@
-//! What waits for a battle worker: one letter for each room, to which all that comes is added until the
-//! worker takes it.
+//! Mailbox of a battle worker. It has one work item per room, into which all updates are merged until the worker takes
+//! it.
 //!
-//! So nobody waits for a worker, and nothing that the log decided is dropped: a letter is bounded by
-//! what can happen to one room (its inputs, its two seats, its end), and there is one for each room.
-//! Only questions are refused, beyond [`QUESTIONS_MAX`] in a letter: they are dropped, and by that
-//! whoever waits for the answer is told. A worker that has not come while [`LETTERS_MAX`] letters were
-//! begun hangs; what concerns further rooms is then dropped, and this process's log says so.
+//! Senders therefore never wait for a worker, and committed changes are not dropped: a work item is bounded by what can
+//! happen to one room (its inputs, its two seats and its end). Only queries are rejected, beyond [`QUESTIONS_MAX`] per
+//! work item. They are dropped, which notifies the caller waiting for the reply. A worker that lets [`LETTERS_MAX`]
+//! work items accumulate is considered hung. Work for further rooms is then dropped and an error is logged.
 //!
-//! A letter is followed in the order of its fields, whatever the order in which it was written. Nobody
-//! can tell: all of it is later than what the room's sockets have heard, each socket watches from the
-//! input on at which it sat down, a question is answered behind the messages that its answer knows of,
-//! and what is to be said after the room's last word is said behind it.
+//! A work item is processed in the order of its fields, not in the order in which it was written. The difference is not
+//! observable: everything in it is newer than what the room's sockets have received, each socket receives messages from
+//! the input at which it joined, a query is answered after the messages that its reply reflects, and callbacks run
+//! after the room's last message.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -29,60 +28,61 @@ use tracing::{Span, debug_span, error};
 use super::super::replica::{Audience, OnInput, Replica};
 use super::room::{Room, Statement};
 
-/// Questions in one letter, and those who wait for what an input comes to; one more is dropped.
+/// Maximum number of queries, and of input waiters, in a work item. Further ones are dropped.
 pub(super) const QUESTIONS_MAX: usize = 64;
-/// Sockets in one letter that left a seat.
+/// Maximum number of departed sockets per seat in a work item.
 const LEAVERS_MAX: usize = 8;
-/// Letters of one worker: as many as there can be rooms at a time, and as many more that came and went.
+/// Maximum number of work items per worker: one for each room that can exist at once, and as many again for rooms that
+/// have come and gone.
 pub(super) const LETTERS_MAX: usize = 2 * ROOMS_MAX;
 
-/// Something to do with a replica; `None` if there is none.
+/// A closure to run on a replica. It receives `None` if there is no replica.
 pub(super) type Visit = Box<dyn FnOnce(Option<&mut Replica>) + Send>;
 
-/// What a replica starts from.
+/// Data for opening a replica.
 pub struct Opening {
-    /// The room's set-up.
+    /// The room's setup.
     pub setup: Arc<BattleSetup>,
     /// All inputs so far.
     pub inputs: Vec<NumberedInput>,
-    /// The node that proposes first.
+    /// The room's coordinator.
     pub home: NodeId,
-    /// Sockets of this node that watch from here on, A's and B's.
+    /// Local sockets to attach to seats A and B.
     pub audience: [Option<Watcher>; 2],
 }
 
-/// A socket that sits down.
+/// A socket to attach to a seat.
 #[derive(Clone)]
 pub struct Watcher {
-    /// Which.
+    /// The socket.
     pub audience: Arc<dyn Audience>,
-    /// The battle was there before it: it is told first how things stand.
+    /// Whether the socket is rejoining an existing battle, and so must receive the current state first.
     pub returned: bool,
 }
 
-/// How a battle ended.
+/// A committed battle end.
 pub struct Ending {
-    /// Digest of all its events, as recorded; `None` if it was aborted.
+    /// Committed digest of all the battle's events, or `None` if it was aborted.
     pub digest: Option<Digest>,
-    /// Who is told that the room is closed where no replica does so.
+    /// Sockets to notify that the room is closed, if there is no replica to do so.
     pub audience: Vec<Arc<dyn Audience>>,
-    /// To be said behind the battle's last message, and before the room is closed.
+    /// Callback to run after the battle's last message and before the room is closed.
     pub before: Option<Box<dyn FnOnce() + Send>>,
 }
 
-/// By which proposal something happened: for log lines.
+/// The Raft proposal that caused an input, for logging.
 #[derive(Clone, Copy, Debug)]
 pub struct Cause {
-    /// Whose proposal it was.
+    /// Request id of the proposal.
     pub request: RequestId,
-    /// Where it stands in the log.
+    /// Index of its Raft log entry.
     pub index: u64,
-    /// Under which leader.
+    /// Term of its Raft log entry.
     pub term: u64,
 }
 
 impl Cause {
-    /// What follows from it is logged in there; which room it is about is recorded when that is known.
+    /// Returns a tracing span for the effects of the proposal. The room id is recorded later, once it is known.
     pub fn span(self) -> Span {
         let Self { request, index, term } = self;
         debug_span!(
@@ -95,11 +95,11 @@ impl Cause {
     }
 }
 
-/// A socket that sat down.
+/// A socket that is waiting to be attached to a seat.
 pub(super) struct Newcomer {
-    /// The last input of which it hears nothing.
+    /// Number of the last input whose messages the socket must not receive.
     pub(super) after: u32,
-    /// Somebody else may have sat there since the worker came last, so it begins anew.
+    /// Whether the socket left or replaced another since the worker last ran, so that it must be attached from scratch.
     pub(super) is_back: bool,
     pub(super) watcher: Watcher,
 }
@@ -110,41 +110,42 @@ impl Newcomer {
     }
 }
 
-/// What a worker has to do for one room. The fields are in the order in which it does so.
+/// A worker's pending work for one room. The fields are processed in declaration order.
 #[derive(Default)]
 pub(super) struct Letter {
-    /// Build the replica, unless there is one.
+    /// Setup from which to build the replica, unless it exists.
     pub(super) setup: Option<Arc<BattleSetup>>,
-    /// Who proposes first.
+    /// The room's coordinator.
     pub(super) home: Option<NodeId>,
-    /// Who waits for what an input comes to; at most [`QUESTIONS_MAX`].
+    /// Callbacks waiting for the result of an input. At most [`QUESTIONS_MAX`].
     pub(super) waiters: Vec<(u32, OnInput)>,
-    /// The last socket that sat down in each seat.
+    /// The latest socket to join each seat.
     pub(super) newcomers: [Option<Newcomer>; 2],
-    /// The sockets that left each seat and did not come back; at most [`LEAVERS_MAX`].
+    /// Sockets that left each seat and did not return. At most [`LEAVERS_MAX`].
     pub(super) left: [Vec<SocketId>; 2],
-    /// By ascending number.
+    /// Inputs, in ascending order of number.
     pub(super) inputs: Vec<NumberedInput>,
-    /// What they came by, as far as it is known.
+    /// The proposal that caused each input, where known.
     pub(super) causes: Vec<(u32, Cause)>,
-    /// What others make of the battle; at most [`QUESTIONS_MAX`].
+    /// Digests published by other nodes. At most [`QUESTIONS_MAX`].
     pub(super) statements: Vec<Statement>,
-    /// The end is recorded.
+    /// The battle's end, once it is committed.
     pub(super) ending: Option<Ending>,
-    /// At most [`QUESTIONS_MAX`].
+    /// Queries to run on the replica. At most [`QUESTIONS_MAX`].
     pub(super) questions: Vec<Visit>,
-    /// What is to be said behind all that: one for each session that sat in the room.
+    /// Callbacks to run after everything above, one for each session that was in the room.
     pub(super) sequels: Vec<Box<dyn FnOnce() + Send>>,
-    /// The room can't be asked for any more.
+    /// Whether the room has been removed from the state machine.
     pub(super) removed: bool,
 }
 
 impl Letter {
-    /// What was opened before stays; whoever sits down takes the seat.
+    /// Merges in a request to open the replica. Pending work is kept, and a joining socket replaces the previous one in
+    /// its seat.
     pub(super) fn open(&mut self, opening: Opening) {
         let Opening { setup, inputs, home, audience } = opening;
         let after = inputs.last().map_or(0, |input| input.number);
-        // They are all inputs from the first on; what waited may go on behind them.
+        // `inputs` starts at the first input, and the pending inputs may extend beyond it.
         for later in std::mem::replace(&mut self.inputs, inputs) {
             self.input(later);
         }
@@ -155,7 +156,7 @@ impl Letter {
             let has_left = left.contains(socket);
             left.retain(|other| other != socket);
             match place {
-                // It has heard nothing yet, and must miss nothing.
+                // The socket has received nothing yet, so keep its earlier starting point.
                 Some(seated) if seated.id() == socket => {
                     seated.is_back |= has_left;
                     seated.watcher.returned |= has_left && watcher.returned;
@@ -170,19 +171,19 @@ impl Letter {
         self.home = Some(home);
     }
 
-    /// Number of the first input that a newcomer is to hear.
+    /// Returns the number of the first input whose messages a joining socket must receive.
     pub(super) fn first_heard(&self) -> Option<u32> {
         self.newcomers.iter().flatten().map(|newcomer| newcomer.after + 1).min()
     }
 
-    /// The inputs that are past: no newcomer is to hear them, and they did not just come from the Raft log.
+    /// Returns the past inputs: those that no joining socket needs and that did not just arrive from the Raft log.
     pub(super) fn history(&self) -> &[NumberedInput] {
         let first_live = || self.causes.iter().map(|(number, _)| *number).min();
         let first = self.first_heard().or_else(first_live).unwrap_or(u32::MAX);
         &self.inputs[..self.inputs.partition_point(|input| input.number < first)]
     }
 
-    /// Gives the waiter back if it is one too many.
+    /// Adds an input waiter, or returns it if the limit is reached.
     pub(super) fn wait(&mut self, number: u32, waiter: OnInput) -> Option<OnInput> {
         if self.waiters.len() >= QUESTIONS_MAX {
             return Some(waiter);
@@ -193,7 +194,8 @@ impl Letter {
 
     pub(super) fn leave(&mut self, seat: Seat, socket: SocketId) {
         let left = &mut self.left[seat.index()];
-        // Between the first, whom the worker may know, and the last, nobody has heard anything.
+        // The worker may know the first socket. Those between the first and the last were never attached, so they can
+        // be dropped.
         left.truncate(LEAVERS_MAX - 1);
         left.push(socket);
     }
@@ -204,7 +206,7 @@ impl Letter {
         }
     }
 
-    /// One too many is left out: the next one tells as much.
+    /// Adds another node's digest. Beyond the limit it is dropped, because a later digest reveals the same divergence.
     pub(super) fn state(&mut self, statement: Statement) {
         if self.statements.len() < QUESTIONS_MAX {
             self.statements.push(statement);
@@ -221,7 +223,7 @@ impl Letter {
         }
     }
 
-    /// Gives the question back if it is one too many.
+    /// Adds a query, or returns it if the limit is reached.
     pub(super) fn ask(&mut self, question: Visit) -> Option<Visit> {
         if self.questions.len() >= QUESTIONS_MAX {
             return Some(question);
@@ -231,20 +233,20 @@ impl Letter {
     }
 }
 
-/// A room that comes back from a replay, with the rest of the letter that it left with.
+/// A room returning from a replay, with the unprocessed rest of its work item.
 pub(super) struct Replayed {
     pub(super) id: RoomId,
     pub(super) room: Result<Room, String>,
     pub(super) letter: Letter,
 }
 
-/// All that waited.
+/// All pending work, taken from the mailbox at once.
 #[derive(Default)]
 pub(super) struct Delivery {
     pub(super) replayed: Vec<Replayed>,
-    /// In the order in which they were begun.
+    /// Work items, in order of creation.
     pub(super) letters: Vec<(RoomId, Letter)>,
-    /// All replicas are to be compared with the replicated state.
+    /// Whether all replicas must be reconciled with the replicated state.
     pub(super) compare: bool,
 }
 
@@ -257,35 +259,35 @@ impl Delivery {
 #[derive(Default)]
 struct Waiting {
     delivery: Delivery,
-    /// Which letter is a room's.
+    /// Index of each room's work item.
     places: HashMap<RoomId, usize>,
-    /// Letters of rooms that are being replayed; they are not delivered yet.
+    /// Work items of rooms that are being replayed, held back from delivery.
     held: HashMap<RoomId, Letter>,
-    /// Something was dropped since the worker came last.
+    /// Whether work has been dropped since the worker last emptied the mailbox.
     full: bool,
     closed: bool,
 }
 
-/// See the module's text.
+/// Pending work of one battle worker.
 ///
-/// The worker stands back behind all others, so it must hold the lock for no longer than it takes to look: whoever
-/// writes would wait until it gets a processor again. Therefore it sleeps without the lock, and is woken without it.
+/// The worker runs at a low priority, so it must hold the lock only briefly. Otherwise senders would block until it is
+/// scheduled again (priority inversion). It therefore parks and is unparked without holding the lock.
 pub(super) struct Mailbox {
     letters_max: usize,
     waiting: Mutex<Waiting>,
-    /// Who takes the letters, once that is known, and whether he sleeps.
+    /// The worker's thread, once known, and whether it is parked.
     worker: OnceLock<Thread>,
     sleeps: AtomicBool,
 }
 
 impl Mailbox {
-    /// An empty one.
+    /// Creates an empty mailbox.
     pub(super) fn new(letters_max: usize) -> Self {
         let (worker, sleeps) = (OnceLock::new(), AtomicBool::new(false));
         Self { letters_max, waiting: Mutex::default(), worker, sleeps }
     }
 
-    /// Adds to a room's letter, and gives what the addition gives; `None` if there is no letter for it.
+    /// Applies `add` to a room's work item and returns its result. Returns `None` if the mailbox is full.
     pub(super) fn write<T>(&self, room: RoomId, add: impl FnOnce(&mut Letter) -> T) -> Option<T> {
         let mut waiting = self.waiting.lock();
         if let Some(letter) = waiting.held.get_mut(&room) {
@@ -296,7 +298,7 @@ impl Mailbox {
             Some(place) => *place,
             None if letters.len() >= self.letters_max => {
                 if !std::mem::replace(full, true) {
-                    error!(letters = letters.len(), "a battle worker hangs: orders are dropped");
+                    error!(letters = letters.len(), "a battle worker is hung; dropping its work");
                 }
                 return None;
             }
@@ -312,25 +314,25 @@ impl Mailbox {
         Some(given)
     }
 
-    /// Keeps a room's letter back until [`Self::release`].
+    /// Holds back a room's work item until [`Self::release`].
     pub(super) fn hold(&self, room: RoomId) {
         let Waiting { delivery, places, held, .. } = &mut *self.waiting.lock();
         let begun = places.remove(&room).map(|at| std::mem::take(&mut delivery.letters[at].1));
         held.entry(room).or_insert_with(|| begun.unwrap_or_default());
     }
 
-    /// Whether a room's letter is kept back.
+    /// Whether a room's work item is held back.
     pub(super) fn holds(&self, room: RoomId) -> bool {
         self.waiting.lock().held.contains_key(&room)
     }
 
-    /// A replay is over.
+    /// Returns a replayed room to the worker.
     pub(super) fn hand_back(&self, replayed: Replayed) {
         self.waiting.lock().delivery.replayed.push(replayed);
         self.wake();
     }
 
-    /// Puts a room's letter into the next delivery. Only the worker does.
+    /// Moves a held work item into the next delivery. Only called by the worker.
     pub(super) fn release(&self, room: RoomId) {
         let Waiting { delivery, places, held, .. } = &mut *self.waiting.lock();
         if let Some(letter) = held.remove(&room) {
@@ -339,13 +341,13 @@ impl Mailbox {
         }
     }
 
-    /// All replicas are to be compared with the replicated state.
+    /// Requests that all replicas be reconciled with the replicated state.
     pub(super) fn compare(&self) {
         self.waiting.lock().delivery.compare = true;
         self.wake();
     }
 
-    /// Nothing more will come.
+    /// Closes the mailbox.
     pub(super) fn close(&self) {
         self.waiting.lock().closed = true;
         self.wake();
@@ -359,11 +361,11 @@ impl Mailbox {
         }
     }
 
-    /// Waits until something waits here, or it is closed, at most so long. Only the worker does.
+    /// Blocks until there is work, the mailbox is closed, or the timeout expires. Only called by the worker.
     pub(super) fn wait(&self, patience: Duration) {
         self.worker.get_or_init(thread::current);
         self.sleeps.store(true, Ordering::Release);
-        // Whoever wrote before this look saw nobody asleep.
+        // A sender that wrote before the flag was set will not unpark this thread, so check first.
         let has_nothing = {
             let waiting = self.waiting.lock();
             waiting.delivery.is_empty() && !waiting.closed
@@ -374,7 +376,7 @@ impl Mailbox {
         self.sleeps.store(false, Ordering::Release);
     }
 
-    /// Takes all that waits; `None` once it is closed and empty.
+    /// Takes all pending work. Returns `None` once the mailbox is closed and empty.
     pub(super) fn take(&self) -> Option<Delivery> {
         let mut waiting = self.waiting.lock();
         if waiting.delivery.is_empty() && waiting.closed {

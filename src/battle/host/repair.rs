@@ -1,11 +1,11 @@
-//! A replica that fails or differs from the others: it is built again once from set-up and inputs, since
-//! the fault may be this node's memory and not the battle. If that is no help the battle is aborted: its
-//! players are told that the room is closed and are free, and its report says that it was abandoned.
+//! Repair of replicas that fail or diverge. Such a replica is rebuilt once from the setup and inputs, because the cause
+//! may be this node's memory and not the battle. If that does not help, the battle is aborted: its players are notified
+//! that the room is closed and may queue again, and its report marks it as abandoned.
 //!
-//! Replicas compare the digests of all their events every [`DIGEST_EVERY`](super::super::replica::DIGEST_EVERY)
-//! inputs. The home states its own through the log. Whoever has another one builds his replica again; if
-//! it differs still, he states that, and the home does the same. Two that were built again and differ
-//! can't be reconciled: no third could say who is right for the players of both.
+//! Replicas compare the digest of all their events every [`DIGEST_EVERY`](super::super::replica::DIGEST_EVERY) inputs.
+//! The coordinator publishes its digest through the Raft log. A node with a different digest rebuilds its replica. If
+//! it still differs, that node publishes its own digest, and the coordinator rebuilds in turn. Two rebuilt replicas
+//! that differ cannot be reconciled, because no third node could decide which is right for the players on both.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -24,24 +24,24 @@ use super::room::Statement;
 use super::worker::Worker;
 use crate::traces::{self, Step};
 
-/// How many times as long as at its home a studio's rules may compute for a battle here.
+/// Multiplier for the compute limit of scripted rules on nodes other than the coordinator.
 const PATIENCE: u32 = 2;
 
-/// What went wrong with replicas here, counted since the start; none of it should ever happen.
+/// Counters of replica errors since startup. All of them should stay at zero.
 #[derive(Default)]
 pub(super) struct Faults {
     /// The engine panicked.
     pub(super) failed: AtomicU64,
-    /// Another replica of the battle, or its recorded end, had another digest.
+    /// The digest differed from another replica's, or from the committed end's.
     pub(super) differed: AtomicU64,
-    /// A replica was built again.
+    /// A replica was rebuilt.
     pub(super) rebuilt: AtomicU64,
-    /// Building it again was no help.
+    /// Rebuilding did not help.
     pub(super) given_up: AtomicU64,
 }
 
 impl Faults {
-    /// By name.
+    /// Returns the name and value of each counter.
     pub(super) fn read(&self) -> [(&'static str, u64); 4] {
         [
             ("failed", &self.failed),
@@ -57,7 +57,7 @@ pub(super) fn count(fault: &AtomicU64) {
     fault.fetch_add(1, Ordering::Relaxed);
 }
 
-/// A replica at its checkpoint or before its first input, or why there can be none.
+/// Builds a replica at its checkpoint, or else before its first input.
 pub(super) fn build(
     engines: &Engines,
     id: RoomId,
@@ -71,17 +71,17 @@ pub(super) fn build(
     let build = || Replica::resume(id, setup, rule_set, engine.as_ref(), checkpoint);
     match catch_unwind(AssertUnwindSafe(build)) {
         Ok(built) => built.map_err(|error| error.to_string()),
-        Err(_panic) => Err("the engine failed".to_owned()),
+        Err(_panic) => Err("the engine panicked".to_owned()),
     }
 }
 
 impl Worker {
-    /// The rule set of a room.
+    /// Returns the id of a room's rule set.
     pub(super) fn rule_set(&self, id: RoomId) -> Option<RuleSetId> {
         self.cluster.read(|machine, _| Some(machine.room(id)?.terms?.rule_set.clone())).value
     }
 
-    /// Feeds inputs to a replica. A panic of the engine breaks that battle at most, not the worker.
+    /// Feeds inputs to a replica. An engine panic affects only that battle, not the worker.
     pub(super) fn consume(
         &mut self,
         id: RoomId,
@@ -90,7 +90,8 @@ impl Worker {
     ) {
         let me = self.cluster.node();
         let Some(room) = self.rooms.get_mut(&id).filter(|room| !room.needs_replay) else { return };
-        // Nobody else's battles wait here for a verdict that comes by the log.
+        // The coordinator uses the normal limit. Other nodes allow more, but not so much that their other battles
+        // stall: the verdict reaches them through the Raft log anyway.
         let patience = match (room.home == me, room.rebuilt) {
             (true, _) => 1,
             (false, false) => PATIENCE,
@@ -103,7 +104,7 @@ impl Worker {
             && room.replica.fault().is_some()
             && inputs.iter().any(is_new)
         {
-            // Its home has gone on, so the rules were only too slow here.
+            // The coordinator continued the battle, so the rules were merely too slow on this node.
             return self.rebuild(id);
         }
         for input in inputs {
@@ -111,7 +112,8 @@ impl Worker {
                 return;
             }
             let cause = causes.iter().find(|(number, _)| *number == input.number);
-            // What does not come right now was judged when it did: a slower node that takes over must not end the battle.
+            // Past inputs already passed the limit when they were first applied. A slower node must not end the battle
+            // after a failover.
             room.replica.be_patient(if cause.is_some() { patience } else { REPLAY_CPU_FACTOR });
             let span = cause.map_or_else(Span::none, |(_, cause)| cause.span());
             let _cause = span.record("room.id", display(id)).clone().entered();
@@ -126,14 +128,14 @@ impl Worker {
                     }
                 }
                 Ok(false) => {
-                    debug!(room.id = %id, input = input.number, "inputs are missing: look at the state");
+                    debug!(room.id = %id, input = input.number, "inputs are missing; catching up from the state machine");
                     self.catch_up(id);
                     return;
                 }
                 Err(_panic) => {
-                    error!(room.id = %id, input = input.number, "the engine failed");
+                    error!(room.id = %id, input = input.number, "the engine panicked");
                     count(&self.faults.failed);
-                    // Up to the newest input: there is nothing left to do here.
+                    // The rebuild replays all inputs up to the newest, so the rest can be skipped.
                     self.rebuild(id);
                     return;
                 }
@@ -141,13 +143,14 @@ impl Worker {
         }
     }
 
-    /// Replaces a replica by one that has yet to replay all inputs, unless that was done before: then it is broken for good.
+    /// Replaces a replica with a fresh one that has yet to replay all inputs. If it was already rebuilt once, marks it
+    /// as permanently broken.
     fn rebuild(&mut self, id: RoomId) {
         let Some(room) = self.rooms.get_mut(&id) else { return };
         let again = std::mem::replace(&mut room.rebuilt, true);
         let setup = room.replica.setup().clone();
         let fresh = match again {
-            true => Err("it was built again before".into()),
+            true => Err("the replica was already rebuilt once".into()),
             false => build(&self.engines, id, &setup, self.rule_set(id).as_ref(), None),
         };
         let Some(room) = self.rooms.get_mut(&id) else { return };
@@ -157,37 +160,37 @@ impl Worker {
                 room.replica = fresh;
                 count(&self.faults.rebuilt);
                 (room.needs_replay, room.recorder) = (true, None);
-                warn!(room.id = %id, inputs = self.last_number(id), "a replica is built again");
+                warn!(room.id = %id, inputs = self.last_number(id), "rebuilding a replica");
             }
             Err(reason) => {
-                error!(room.id = %id, %reason, "a battle can't go on and is aborted");
+                error!(room.id = %id, %reason, "aborting a battle that cannot continue");
                 count(&self.faults.given_up);
                 room.replica.mark_broken();
             }
         }
     }
 
-    /// This node's digest at the input of a statement, if it is another one.
+    /// Returns this node's digest at the same input, if it differs from the other node's.
     fn differing(&self, id: RoomId, other: Statement) -> Option<Digest> {
         let room = self.rooms.get(&id).filter(|room| !room.ended && !room.replica.is_broken())?;
-        // What is too old, or consumed later than the feed says, can't be compared.
+        // An input that is too old, or not consumed yet, has no digest to compare.
         room.replica.digest_at(other.number).filter(|own| *own != other.digest)
     }
 
-    /// Compares a replica with what another one says of its own.
+    /// Compares a replica with another node's digest, and starts a repair if they differ.
     pub(super) fn compare_with(&mut self, id: RoomId, other: Statement) {
         let Statement { by, number, digest, .. } = other;
         let Some(own) = self.differing(id, other).filter(|_| by != self.cluster.node()) else {
             return;
         };
         count(&self.faults.differed);
-        error!(room.id = %id, input = number, node = %by, stated = %digest, %own, "replicas of a battle differ");
+        error!(room.id = %id, input = number, node = %by, stated = %digest, %own, "replicas of a battle have diverged");
         let Some(room) = self.rooms.get_mut(&id) else { return };
         room.dispute = Some(other);
         if room.rebuilt { self.settle_dispute(id) } else { self.rebuild(id) }
     }
 
-    /// Compares a replica that was built again with the statement that it differed from.
+    /// Compares a rebuilt replica with the digest from which it had diverged.
     pub(super) fn settle_dispute(&mut self, id: RoomId) {
         let Some(other) = self.rooms.get_mut(&id).and_then(|room| room.dispute.take()) else {
             return;
@@ -195,7 +198,7 @@ impl Worker {
         match self.differing(id, other) {
             None => {}
             Some(_) if other.rebuilt => {
-                error!(room.id = %id, "replicas that were built again differ: the battle is aborted");
+                error!(room.id = %id, "replicas still diverge after rebuilding; aborting the battle");
                 count(&self.faults.given_up);
                 if let Some(room) = self.rooms.get_mut(&id) {
                     room.replica.mark_broken();
@@ -209,7 +212,7 @@ impl Worker {
     }
 }
 
-/// False if there is a gap before this input.
+/// Feeds one input to a replica. Returns `false` if there is a gap before it.
 pub(super) fn play(replica: &mut Replica, input: &NumberedInput) -> bool {
     #[cfg(feature = "failpoints")]
     if input.number > replica.last_input() {

@@ -1,4 +1,4 @@
-//! One battle as a worker keeps it: its replica, and when something is to be proposed for it.
+//! A worker's state for one battle: its replica, and the timing of its proposals.
 
 use std::time::{Duration, Instant};
 
@@ -12,51 +12,51 @@ use serverv2_raft::seldom;
 use super::super::recording::{Recorder, Recordings};
 use super::super::replica::Replica;
 
-/// How often the same thing is proposed again while the log does not show it.
+/// Interval at which a command is proposed again until it appears in the Raft log.
 pub(super) const PROPOSE_AGAIN: Duration = Duration::from_secs(1);
-/// Head start of a room's home; each further node waits this much longer before it proposes the same.
+/// Head start of a room's coordinator. Each further node waits this much longer before proposing the same command.
 const HEAD_START: Duration = Duration::from_secs(1);
-/// How long a replica is kept that nobody watches and whose home is elsewhere. It is built again on demand.
+/// Time for which a node other than the coordinator keeps a replica without sockets. It is rebuilt on demand.
 const UNWATCHED_MAX: Duration = Duration::from_secs(10);
 
-/// What another node's replica makes of a battle up to an input.
+/// A digest that another node published for its replica of a battle.
 #[derive(Clone, Copy, Debug)]
 pub struct Statement {
-    /// Whose replica.
+    /// The node that published it.
     pub by: NodeId,
-    /// Number of the input.
+    /// Number of the last input covered.
     pub number: u32,
-    /// Of all events up to it.
+    /// Digest of all events up to that input.
     pub digest: Digest,
-    /// Whether it was built again because it differed.
+    /// Whether that replica was rebuilt after diverging.
     pub rebuilt: bool,
 }
 
 pub(super) struct Room {
     pub(super) replica: Replica,
     pub(super) home: NodeId,
-    /// After which input something was first seen to be due, and when.
+    /// Input number and time at which a command was first seen to be due.
     noticed: Option<(u32, Instant)>,
-    /// After which input it was last proposed, and when.
+    /// Input number and time of the last proposal.
     pub(super) proposed: Option<(u32, Instant)>,
     pub(super) ended: bool,
-    /// Who has been told that the room is closed.
+    /// Sockets that have been notified that the room is closed.
     pub(super) told: Vec<SocketId>,
-    /// The replica was built again from the inputs since it had failed or differed: once for each battle.
+    /// Whether the replica was rebuilt after failing or diverging. This happens at most once per battle.
     pub(super) rebuilt: bool,
     /// The replica was replaced by a repair and has not replayed the inputs yet.
     pub(super) needs_replay: bool,
-    /// The statement that caused the repair; it is compared again after the replay.
+    /// The digest that triggered the repair. It is compared again after the replay.
     pub(super) dispute: Option<Statement>,
     /// Records the battle for its report.
     pub(super) recorder: Option<Recorder>,
-    /// After which input a checkpoint was last considered.
+    /// Input number at which a checkpoint was last considered.
     checkpointed: u32,
-    /// Up to which input its digest was stated to the others.
+    /// Input number of the last digest that this node published.
     pub(super) stated: u32,
-    /// Since when nobody here needs it.
+    /// Time since which the replica has been unused on this node.
     unwatched: Option<Instant>,
-    /// When it is looked at next, if nothing happens to it before.
+    /// Time of the next poll, unless the room changes first.
     pub(super) look_at: Instant,
 }
 
@@ -80,11 +80,12 @@ impl Room {
         }
     }
 
-    /// How long until something is to be proposed; `None` if nothing will be.
+    /// Returns the time until a proposal is due, or `None` if none is expected.
     pub(super) fn wait(&mut self, now: LogTime, rank: u32) -> Option<Duration> {
         let after = self.replica.last_input();
         let has_failed = self.replica.end().is_none() && self.replica.fault().is_some();
-        // Whether a studio's rules have failed, the home says alone: here they may only have been too slow.
+        // Only the coordinator decides that scripted rules have failed. On this node they may merely have been too
+        // slow.
         if self.ended || has_failed && rank > 0 {
             return None;
         }
@@ -103,7 +104,7 @@ impl Room {
         ))
     }
 
-    /// What is to be proposed, as far as the replica knows; `None`: it knows nothing any more.
+    /// Returns the command to propose for the replica's state, or `None` if the replica is broken.
     pub(super) fn due(&self, room: RoomId, level: u32) -> Option<Command> {
         let after = self.replica.last_input();
         if self.replica.is_broken() {
@@ -128,7 +129,7 @@ impl Room {
         })
     }
 
-    /// A checkpoint to propose, if one is due.
+    /// Returns a checkpoint to propose, if one is due.
     pub(super) fn checkpoint(&mut self, room: RoomId) -> Option<Command> {
         let last = self.replica.last_input();
         if self.ended
@@ -139,13 +140,13 @@ impl Room {
         }
         let Checkpoint { after, bytes } = self.replica.checkpoint_if_due()?;
         if bytes.len() > CHECKPOINT_BYTES_MAX {
-            seldom!(warn, ""; room.id = %room, bytes = bytes.len(), limit = CHECKPOINT_BYTES_MAX, "a checkpoint is too large and is dropped");
+            seldom!(warn, ""; room.id = %room, bytes = bytes.len(), limit = CHECKPOINT_BYTES_MAX, "dropping a checkpoint that is too large");
             return None;
         }
         Some(SaveCheckpoint { room, after, bytes: Blob(bytes.into()) }.into())
     }
 
-    /// Hands the recording over once the battle has ended, and gives it up if it is full or the home has moved.
+    /// Stores the recording once the battle has ended. Discards it if it is full or the coordinator has changed.
     pub(super) fn tend_recorder(&mut self, me: NodeId, recordings: &Recordings) {
         let end = self.replica.end();
         let is_over = |it: &mut Recorder| end.is_some() || it.is_full() || self.home != me;
@@ -160,7 +161,7 @@ impl Room {
         }
     }
 
-    /// Whether it has been of no use for long. `me`: this node.
+    /// Whether the replica has been unused for long enough to drop it. `me` is this node.
     pub(super) fn is_idle(&mut self, me: NodeId) -> bool {
         if self.ended || self.home == me || self.replica.is_watched() {
             self.unwatched = None;
@@ -170,7 +171,8 @@ impl Room {
     }
 }
 
-/// A replica that can't go on has the battle ended; nothing may have come in since.
+/// Returns the command that aborts a battle whose replica cannot continue. It only applies if `after` is still the last
+/// input.
 pub(super) fn abort(room: RoomId, after: u32) -> Command {
     AbortBattle { room, after }.into()
 }

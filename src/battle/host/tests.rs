@@ -1,4 +1,4 @@
-//! Workers that do not come: what is ordered meanwhile, in any amount, and what becomes of it.
+//! Tests that any amount of work sent to a blocked worker is processed correctly once it resumes.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -26,9 +26,9 @@ use crate::server::testing::Node;
 mod farewell;
 mod seats;
 
-/// How long something is waited for that must come.
+/// Timeout for expected events.
 const DEADLINE: Duration = Duration::from_secs(20);
-/// Other rooms that have something to say meanwhile.
+/// Number of other rooms that receive work while the worker is blocked.
 const MANY: usize = 40_000;
 const HOME: NodeId = NodeId(1);
 const CAUSE: Cause = Cause {
@@ -45,27 +45,27 @@ fn surrender(seat: Seat) -> Input {
     Input::Select(seat, r#"{"type":"surrender"}"#.into())
 }
 
-/// Inputs as the log numbers them.
+/// Numbers inputs as the state machine does.
 fn numbered(inputs: impl IntoIterator<Item = Input>) -> Vec<NumberedInput> {
     let numbered =
         |(number, input)| NumberedInput { number, at: LogTime(0), wall: WallTime(0), input };
     (1..).zip(inputs).map(numbered).collect()
 }
 
-/// A whole battle: both are ready, and both give up.
+/// Inputs of a complete battle: both players are ready, then both surrender.
 fn battle() -> Vec<NumberedInput> {
     let [a, b] = Seat::BOTH;
     numbered([Input::Ready(a), Input::Ready(b), surrender(a), surrender(b)])
 }
 
-/// What a socket hears.
+/// A message received by a test socket.
 #[derive(Debug, PartialEq)]
 enum Heard {
     Event(i64, String),
-    /// How things stand, for one that came to a battle which was there before it.
+    /// The current state, sent to a socket that rejoins an existing battle.
     State,
     Closed,
-    /// What was to be said behind the room's last word.
+    /// Marker from a callback that runs after the room's last message.
     Sequel,
 }
 
@@ -111,13 +111,13 @@ fn watcher(socket: Arc<Socket>) -> Watcher {
     Watcher { audience: socket, returned: false }
 }
 
-/// Everything up to the sequel.
+/// Collects all messages up to the marker.
 fn listen(ear: &Receiver<Heard>) -> Vec<Heard> {
-    let next = || ear.recv_timeout(DEADLINE).expect("what was ordered is done");
+    let next = || ear.recv_timeout(DEADLINE).expect("the work is processed");
     std::iter::repeat_with(next).take_while(|heard| *heard != Heard::Sequel).collect()
 }
 
-/// The messages from this number on without a gap, then the end, then the closing, once.
+/// Asserts that a socket received consecutive messages from `first` on, then the battle's end, then exactly one close.
 fn assert_whole_story(heard: &[Heard], first: i64) {
     let numbers: Vec<i64> = heard
         .iter()
@@ -133,7 +133,7 @@ fn assert_whole_story(heard: &[Heard], first: i64) {
     assert_eq!(heard.iter().filter(|heard| **heard == Heard::Closed).count(), 1);
 }
 
-/// A host of a real node.
+/// A battle host on a real node.
 struct Stage {
     host: BattleHost,
     node: Node,
@@ -172,12 +172,12 @@ impl Stage {
         }
     }
 
-    /// Lets the room's worker stand still until the answer is dropped.
+    /// Blocks the room's worker until the returned sender is dropped.
     fn hang(&self) -> Sender<()> {
         let ((release, released), (entered, hanging)) = (channel::<()>(), channel());
         self.host.visit(room('r'), move |_| {
             entered.send(()).unwrap();
-            // Ends with an error when the other side is dropped.
+            // Returns an error when the sender is dropped.
             let _ = released.recv();
         });
         hanging.recv_timeout(DEADLINE).unwrap();
@@ -194,7 +194,7 @@ async fn whatever_is_ordered_while_a_worker_hangs_is_done_once_and_in_order() {
     for other in 0..MANY {
         stage.host.home_moved(format!("{other:021}").parse().unwrap(), HOME);
     }
-    // By the state, which may be ahead of the log's feed; then by the feed.
+    // Open first from the state machine, which may be ahead of the effect feed, then from the feed.
     stage.open(&battle()[..2], [None, None]);
     stage.open(&[], [Some(&a), Some(&b)]);
     let (answer, answers) = channel();
@@ -240,7 +240,7 @@ async fn questions_beyond_the_limit_are_refused_at_once_and_nothing_else_is() {
     stage.sequel(&[&a]);
     for several in [&mut questions, &mut waiters] {
         for refused in several.split_off(QUESTIONS_MAX) {
-            let refused = timeout(DEADLINE, refused).await.expect("though the worker hangs");
+            let refused = timeout(DEADLINE, refused).await.expect("rejected while the worker is still blocked");
             assert!(refused.is_err());
         }
         assert!(several.iter_mut().all(|one| one.try_recv() == Err(TryRecvError::Empty)));
@@ -263,7 +263,7 @@ async fn the_sockets_of_a_battle_that_cannot_be_played_here_are_told_once_that_i
     let audience = [Some(watcher(a.clone())), None];
     stage.host.open(room('r'), Opening { setup, inputs: Vec::new(), home: HOME, audience });
     stage.inputs(&battle());
-    // By the state, then by the feed.
+    // End first from the state machine, then from the effect feed.
     stage.ended(&[]);
     stage.ended(&[&a]);
     stage.host.removed(room('r'));
@@ -272,7 +272,7 @@ async fn the_sockets_of_a_battle_that_cannot_be_played_here_are_told_once_that_i
     assert_eq!(listen(&hears_a), [Heard::Closed]);
 }
 
-/// A battle in the replicated state, up to these inputs.
+/// Creates a battle with these inputs in the replicated state.
 async fn replicated(stage: &Stage, inputs: &[NumberedInput]) -> (RoomId, Arc<BattleSetup>) {
     let cluster = &stage.node.app.cluster;
     let BattleSetup { players, clocks, .. } = sample_setup();
@@ -296,7 +296,7 @@ async fn replicated(stage: &Stage, inputs: &[NumberedInput]) -> (RoomId, Arc<Bat
     (room, setup)
 }
 
-/// What its players do further in such a battle.
+/// Appends further inputs to a battle in the replicated state.
 async fn append(stage: &Stage, room: RoomId, setup: &BattleSetup, inputs: &[NumberedInput]) {
     for NumberedInput { input, .. } in inputs {
         let (Input::Ready(seat) | Input::Select(seat, _)) = input else { unreachable!() };
@@ -372,7 +372,7 @@ async fn who_is_seated_once_more_in_a_room_that_is_closed_is_told_so_once() {
     for _ in 0..2 {
         stage.open(&battle(), [Some(&a), Some(&late)]);
         stage.sequel(&[&a, &late]);
-        assert!(!listen(&hears_a).contains(&Heard::Closed), "it knows");
+        assert!(!listen(&hears_a).contains(&Heard::Closed), "the socket was already notified");
     }
     stage.host.removed(room('r'));
     stage.sequel(&[&a, &late]);
@@ -406,9 +406,9 @@ fn a_mailbox_takes_one_letter_for_each_room_and_none_beyond_its_limit() {
         Some(delivery.letters.into_iter().map(|(room, _)| room).collect::<Vec<_>>())
     };
     assert_eq!(rooms(&mailbox), Some(vec![room('a'), room('b')]));
-    assert_eq!(rooms(&mailbox), Some(vec![]), "nothing waits");
-    mailbox.write(room('c'), |letter| letter.removed = true).expect("there is room again");
+    assert_eq!(rooms(&mailbox), Some(vec![]), "the mailbox is empty");
+    mailbox.write(room('c'), |letter| letter.removed = true).expect("the mailbox has capacity again");
     mailbox.close();
-    assert_eq!(rooms(&mailbox), Some(vec![room('c')]), "what waited is done");
+    assert_eq!(rooms(&mailbox), Some(vec![room('c')]), "pending work is delivered after closing");
     assert_eq!(rooms(&mailbox), None);
 }

@@ -1,5 +1,4 @@
-//! The thread that plays the battles of its rooms: one delivery of its mailbox after the other, and
-//! between them proposes what is due.
+//! The battle worker thread. It processes one mailbox delivery at a time, and proposes due commands in between.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
@@ -21,9 +20,9 @@ use super::repair::{Faults, build, count};
 use super::room::{Room, abort};
 use super::{Together, farewell};
 
-/// How much battles stand back behind sockets and consensus, in steps of `nice`.
+/// Nice value of the workers, which gives sockets and Raft priority over battles.
 const WORKER_NICENESS: i32 = 5;
-/// Longest sleep of a worker that waits for nothing.
+/// Maximum sleep of an idle worker.
 pub(super) const IDLE: Duration = Duration::from_secs(5);
 
 pub(super) struct Worker {
@@ -32,21 +31,21 @@ pub(super) struct Worker {
     pub(super) recordings: Arc<Recordings>,
     pub(super) runtime: tokio::runtime::Handle,
     pub(super) mailbox: Arc<Mailbox>,
-    /// How many rooms there are, for others to read.
+    /// Number of rooms, published for other threads.
     replicas: Arc<AtomicUsize>,
     pub(super) faults: Arc<Faults>,
     together: Together,
     pub(super) rooms: HashMap<RoomId, Room>,
-    /// Rooms that are being replayed, and the queue of the thread that does it.
+    /// Rooms that are being replayed, and the job queue of the replay thread.
     pub(super) absent: HashMap<RoomId, Absent>,
     pub(super) replays: Option<Sender<Job>>,
-    /// By the time at which each is looked at next. One that happened to something meanwhile stands here more than
-    /// once, and all but its own time are passed over.
+    /// Rooms ordered by their next poll time. A rescheduled room appears more than once, and its outdated entries are
+    /// skipped.
     pub(super) looks: BTreeSet<(Instant, RoomId)>,
 }
 
 impl Worker {
-    /// One without rooms; proposes through the runtime it is made in.
+    /// Creates a worker without rooms. It spawns its proposals on the current tokio runtime.
     pub(super) fn new(
         cluster: &Cluster,
         engines: &Engines,
@@ -72,11 +71,11 @@ impl Worker {
         }
     }
 
-    /// Works until the mailbox is closed.
+    /// Runs until the mailbox is closed.
     pub(super) fn run(mut self) {
-        // On Linux the priority of this thread alone: sockets and consensus come first.
+        // On Linux, this only lowers the priority of the calling thread.
         if let Err(error) = rustix::process::setpriority_process(None, WORKER_NICENESS) {
-            debug!(%error, "battle workers run at normal priority");
+            debug!(%error, "cannot lower the priority of a battle worker");
         }
         let together = self.together.clone();
         let mut touched: Vec<RoomId> = Vec::new();
@@ -109,7 +108,7 @@ impl Worker {
         }
     }
 
-    /// Does what a letter says, unless its room needs a replay first.
+    /// Processes a work item, unless its room needs a replay first.
     fn follow(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
         if let (Some(setup), Some(home)) = (letter.setup.take(), letter.home)
             && !self.rooms.contains_key(&id)
@@ -129,8 +128,8 @@ impl Worker {
         self.deliver(id, letter, compare);
     }
 
-    /// Does what a letter says. If replicas are to be compared, this one is before anything is said
-    /// behind its last word. If a repair interrupts it, the rest of the letter waits for the replay.
+    /// Processes a work item. If `compare` is set, the replica is reconciled before any callbacks run. If a repair
+    /// interrupts the work, the rest waits for the replay.
     pub(super) fn deliver(&mut self, id: RoomId, mut letter: Letter, compare: bool) {
         let waiters = std::mem::take(&mut letter.waiters);
         match self.rooms.get_mut(&id) {
@@ -193,13 +192,13 @@ impl Worker {
                 self.rooms.insert(id, room);
             }
             Err(reason) => {
-                error!(room.id = %id, %reason, "a battle can't be played here");
+                error!(room.id = %id, %reason, "cannot run a battle on this node");
                 self.propose(abort(id, inputs.last().map_or(0, |input| input.number)));
             }
         }
     }
 
-    /// Lets each newcomer watch from behind the input at which it sat down.
+    /// Attaches each joining socket right after the input at which it joined.
     fn attach(&mut self, id: RoomId, letter: &mut Letter) {
         let Letter { newcomers, inputs, causes, .. } = letter;
         let mut seats = Seat::BOTH;
@@ -223,7 +222,7 @@ impl Worker {
                 Some(room) if !room.ended => {
                     room.replica.attach(seat, audience, returned.then(now));
                 }
-                // The end was found in the state before it came by the feed.
+                // The end was found in the state machine before it arrived through the effect feed.
                 Some(room) if !room.told.contains(audience.id()) => {
                     audience.room_closed(id);
                     room.told.push(audience.id().clone());
@@ -243,7 +242,7 @@ impl Worker {
         if std::mem::replace(&mut room.ended, true) {
             return say_before();
         }
-        // The feed may have left out inputs right before the end: they are told before the closing.
+        // The effect feed may have skipped inputs just before the end. Send their messages before closing the room.
         if let Some(state) = self.missed(id) {
             self.consume(id, &state.inputs, &[]);
         }
@@ -253,7 +252,7 @@ impl Worker {
             && recorded != own
         {
             count(&self.faults.differed);
-            error!(room.id = %id, %recorded, %own, "replicas of a battle differ: the recorded result counts");
+            error!(room.id = %id, %recorded, %own, "replica diverged from the committed result, which takes precedence");
         }
         if room.replica.end().is_some() {
             let again = |(seat, page)| {
@@ -271,36 +270,36 @@ impl Worker {
         }
     }
 
-    /// Proposes without waiting; what does not come through is proposed again while it is still due.
+    /// Proposes a command without waiting. A failed proposal is retried for as long as it is due.
     pub(super) fn propose(&self, command: Command) {
         let cluster = self.cluster.clone();
         self.runtime.spawn(async move {
             let request = cluster.next_request();
             if let Err(error) = cluster.submit(request, command, None).await {
-                debug!(%error, "a battle's proposal did not come through");
+                debug!(%error, "failed to propose a battle command");
             }
         });
     }
 
-    /// Number of the last input in the state; `None` if the room is gone.
+    /// Returns the number of the room's last input in the state machine, or `None` if the room is gone.
     pub(super) fn last_number(&self, id: RoomId) -> Option<u32> {
         self.cluster.read(|machine, _| machine.room(id).map(|room| room.last_number())).value
     }
 
-    /// Brings every replica up to the replicated state, and closes those of rooms that are gone.
+    /// Brings every replica up to date with the replicated state, and closes those whose rooms are gone.
     fn compare(&mut self) {
-        info!(rooms = self.rooms.len(), "compare battles with the replicated state");
+        info!(rooms = self.rooms.len(), "reconciling battles with the replicated state");
         self.absent.values_mut().for_each(|absent| absent.missed_comparison = true);
         let ids: Vec<RoomId> = self.rooms.keys().copied().collect();
         for id in ids {
             if !self.catch_up(id) {
-                warn!(room.id = %id, "a room was removed unseen");
+                warn!(room.id = %id, "missed the removal of a room");
                 self.remove(id);
             }
         }
     }
 
-    /// Feeds a replica what it missed, and ends it if it is over. False if there is no such room any more.
+    /// Feeds a replica the inputs it missed, and ends it if the battle is over. Returns `false` if the room is gone.
     pub(super) fn catch_up(&mut self, id: RoomId) -> bool {
         let Some(state) = self.missed(id) else { return false };
         if let Some(room) = self.rooms.get_mut(&id) {
@@ -308,7 +307,7 @@ impl Worker {
         }
         self.consume(id, &state.inputs, &[]);
         if self.needs_replay(id) {
-            // Once more after the replay.
+            // Reconcile again after the replay.
             self.mailbox.compare();
         } else if !state.live {
             self.end(id, Ending { digest: state.digest, audience: Vec::new(), before: None });
@@ -316,7 +315,8 @@ impl Worker {
         true
     }
 
-    /// What the state says of a room beyond what its replica has consumed; `None` if it is gone.
+    /// Returns a room's replicated state with the inputs that its replica has not consumed, or `None` if the room is
+    /// gone.
     pub(super) fn missed(&self, id: RoomId) -> Option<Missed> {
         let last = self.rooms.get(&id).map_or(0, |room| room.replica.last_input()) as usize;
         let state = self.cluster.read(|machine, _| {
@@ -331,7 +331,7 @@ impl Worker {
     }
 }
 
-/// What the state says of a room.
+/// The part of a room's replicated state that a replica needs to catch up.
 pub(super) struct Missed {
     pub(super) inputs: Vec<NumberedInput>,
     home: NodeId,

@@ -1,4 +1,4 @@
-//! Pages that may not have recovered from a lost connection, at the end of their battle.
+//! Tests for the end of a battle with clients that may not have recovered from a reconnect.
 
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, TryRecvError};
@@ -13,7 +13,7 @@ use super::{
 use crate::battle::builtin::tests::sample_setup;
 use crate::battle::host::{Ending, Opening, Watcher};
 
-/// Waits for the next closing, while other tasks have their turns.
+/// Waits for the next `roomClosed` without blocking other tasks.
 async fn closed(ear: &Receiver<Heard>) {
     let closing = async {
         loop {
@@ -21,14 +21,14 @@ async fn closed(ear: &Receiver<Heard>) {
                 Ok(Heard::Closed) => return,
                 Ok(_) => {}
                 Err(TryRecvError::Empty) => sleep(Duration::from_millis(20)).await,
-                Err(TryRecvError::Disconnected) => panic!("nobody is left to say it"),
+                Err(TryRecvError::Disconnected) => panic!("all senders were dropped"),
             }
         }
     };
-    timeout(DEADLINE, closing).await.expect("it is closed in time");
+    timeout(DEADLINE, closing).await.expect("the room is closed in time");
 }
 
-/// Both come back to a battle, B's page says that it was loaded, and the battle ends.
+/// Both players rejoin a battle, B's client reports that it has loaded, and the battle ends.
 async fn end_after_a_return(stage: &Stage, sockets: [&Arc<Socket>; 2]) {
     let inputs = battle();
     let (room, setup) = replicated(stage, &inputs[..2]).await;
@@ -43,7 +43,7 @@ async fn end_after_a_return(stage: &Stage, sockets: [&Arc<Socket>; 2]) {
         replica.unwrap().loaded(Seat::B, page.as_ref(), LogTime(0), WallTime(0));
         loaded.send(()).unwrap();
     });
-    // Questions are answered behind the end, if both wait for the worker.
+    // Wait for the query first. If it were pending together with the end, it would run after the end.
     is_loaded.await.unwrap();
     append(stage, room, &setup, &inputs[2..]).await;
     inputs[2..].iter().for_each(|input| stage.host.input(room, input.clone(), CAUSE));
@@ -74,12 +74,12 @@ async fn who_has_queued_again_is_told_no_more_of_his_last_battle() {
     let (socket, team) = (socket_of(session.player), setup.players[0].team.clone());
     let join = JoinQueue { session, socket, team, clocks: setup.clocks };
     stage.node.app.cluster.propose(join, None).await.unwrap();
-    // Whoever would say it holds the socket no longer than that.
+    // The task that would repeat the event holds a weak reference to the socket until it exits.
     let forgotten = async {
         while Arc::weak_count(&frozen) > 0 {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(DEADLINE, forgotten).await.expect("it was given up");
+    timeout(DEADLINE, forgotten).await.expect("the task exits");
     assert!(!hears_frozen.try_iter().any(|heard| heard == Heard::Closed));
 }

@@ -1,4 +1,4 @@
-//! Sockets that sit down and leave while a worker does not come.
+//! Tests for sockets that join and leave while the worker is blocked.
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ async fn who_comes_back_while_a_worker_hangs_watches_from_there_and_the_other_fr
     let start =
         all.iter().position(|heard| matches!(heard, Heard::Event(_, kind) if kind == "TURN_START"));
     assert_whole_story(&rest, i64::try_from(start.unwrap()).unwrap());
-    assert_eq!(hears_a.try_iter().count(), 0, "it left before it could hear anything");
+    assert_eq!(hears_a.try_iter().count(), 0, "the socket left before any message was sent");
 }
 
 #[tokio::test]
@@ -50,7 +50,7 @@ async fn who_leaves_while_a_worker_hangs_hears_no_more() {
     assert_eq!(hears_a.try_iter().count(), 0);
 }
 
-/// A socket sits down once more, in a battle that it knows.
+/// Attaches a socket that rejoins its battle.
 fn comes_back(stage: &Stage, socket: &Arc<Socket>) {
     let watcher = Watcher { audience: socket.clone(), returned: true };
     let (setup, inputs) = (Arc::new(sample_setup()), battle()[..2].to_vec());
@@ -68,7 +68,7 @@ async fn who_leaves_and_comes_back_while_a_worker_hangs_is_told_how_things_stand
     stage.sequel(&[&older]);
     listen(&hears_older);
 
-    // Another node has the player's newer tab, then this one has.
+    // The player's newer tab is first on another node, then on this one.
     let release = stage.hang();
     stage.host.detach(room('r'), Seat::A, older.id.clone());
     comes_back(&stage, &older);
@@ -85,7 +85,7 @@ async fn who_leaves_and_comes_back_while_a_worker_hangs_is_told_how_things_stand
     let heard = listen(&hears_older);
     assert_eq!(heard[0], Heard::State);
     assert!(heard.ends_with(&[Heard::Closed]), "{heard:?}");
-    assert_eq!(hears_newer.try_iter().count(), 0, "it had gone before it could hear anything");
+    assert_eq!(hears_newer.try_iter().count(), 0, "the socket left before any message was sent");
 }
 
 #[tokio::test]
