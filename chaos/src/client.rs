@@ -1,4 +1,4 @@
-//! Clients that know the wire alone, as those of the game do.
+//! Test clients that use only the public wire protocol, like real game clients.
 
 mod address;
 mod frames;

@@ -1,4 +1,4 @@
-//! I14: a healed cluster serves at once, nobody waits for ever, nothing panics, and nothing grows without end.
+//! I14: a healed cluster serves promptly, no request hangs, nothing panics, and nothing grows without bound.
 
 mod answers;
 
@@ -10,21 +10,23 @@ use crate::evidence::{Evidence, Fault, seconds};
 use crate::faults::{Effect, Kind};
 use crate::record::{Life, Nanos};
 
-/// Longest time from the end of the last fault until all nodes stand alike.
+/// Maximum time from the end of the last fault until all nodes have converged.
 const CONVERGED_SECONDS: f64 = 10.0;
-/// Longest time after a fault until a leader is known again.
+/// Maximum time after a fault until a leader is known again.
 const LED_WITHIN: Nanos = 5_000_000_000;
-/// More than this nothing that a run does can need.
+/// Resource limits that no run should need to exceed.
 const RESIDENT_KIB_MAX: u64 = 1024 * 1024;
 const OPEN_FILES_MAX: u64 = 4_096;
-/// Snapshots and the kept log are small here; a folder takes three times them and 64 MiB.
+/// Limit on the data directory's size. Snapshots and the retained log are small here, and a directory needs three times
+/// their size plus 64 MiB.
 const FOLDER_BYTES_MAX: u64 = 512 * 1024 * 1024;
-/// Longest time for which a node whose disk is slow may say nothing.
+/// Maximum time for which a node with a slow disk may be unresponsive.
 const SILENT_MAX: Nanos = 1_500_000_000;
 const SLOW: &str = Kind::SlowSync.name();
-/// A node that refuses a damaged file says so with this code.
+/// Exit code of a node that refuses to start because of a corrupt file.
 const REFUSAL_CODE: i32 = 1;
-/// A panic in the database's own code says so of its place, and the thread that had called it says that it ends.
+/// Log fragments that identify a panic in the database engine: its source path, and the message from the thread that
+/// called it.
 const ENGINE: [&str; 2] = ["/sled-", "the log writer panicked"];
 pub(super) fn examine(evidence: &Evidence) -> Examined {
     let mut examined = Examined::default();
@@ -39,16 +41,16 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// What was seen on the way and at the end.
+/// Checks the observations recorded during and at the end of the run.
 fn found(evidence: &Evidence, examined: &mut Examined) {
     for found in &evidence.found {
         let (at, answer, item) = (found.at, &found.answer, &found.item);
         match found.about.as_str() {
             "not-ready" => {
-                examined.violation(at, format!("a node did not come back ({item}): {answer}"));
+                examined.violation(at, format!("a node did not become ready ({item}): {answer}"));
             }
             "not-converged" => {
-                examined.violation(at, format!("nodes do not agree ({item}): {answer}"));
+                examined.violation(at, format!("nodes did not converge ({item}): {answer}"));
             }
             "no-orderly-stop" | "goes-on-without-a-disk" | "refuses-without-a-reason" => {
                 examined.violation(at, format!("{}: {item}: {answer}", found.about));
@@ -56,13 +58,13 @@ fn found(evidence: &Evidence, examined: &mut Examined) {
             "converged" | "converged-again" => {
                 examined.item();
                 if answer.parse::<f64>().is_ok_and(|took| took > CONVERGED_SECONDS) {
-                    examined.violation(at, format!("nodes agreed after {answer} s only"));
+                    examined.violation(at, format!("nodes took {answer} s to converge"));
                 }
             }
             "duel" => {
                 examined.item();
                 if !answer.starts_with("Fought") {
-                    examined.violation(at, format!("a battle on the healed cluster: {answer}"));
+                    examined.violation(at, format!("a battle on the healed cluster failed: {answer}"));
                 }
             }
             _ => {}
@@ -74,8 +76,8 @@ fn logs(evidence: &Evidence, examined: &mut Examined) {
     for (node, log) in evidence.logs.iter().enumerate() {
         examined.item();
         for line in log.iter().filter(|line| line.text.contains("panicked")) {
-            // The database gives up in its own threads when its disk fails, and its node is about to end; of a
-            // damaged file it may say so while it opens it, which its node makes a refusal of.
+            // The database engine panics in its own threads when the disk fails, and the node then exits. It may also
+            // panic while opening a corrupt file, which the node turns into a refusal to start.
             let is_engine = ENGINE.iter().any(|says| line.text.contains(says));
             let is_damaged =
                 had_broken_disk(evidence, node, line.at) || had_damage(evidence, node, line.at);
@@ -88,12 +90,12 @@ fn logs(evidence: &Evidence, examined: &mut Examined) {
     }
 }
 
-/// Whether this node's disk was broken at that moment.
+/// Whether the node had a disk fault at the given time.
 fn had_broken_disk(evidence: &Evidence, node: usize, at: Nanos) -> bool {
     had(evidence, Effect::FailsDisk, node, at)
 }
 
-/// Whether one of this node's files was damaged then.
+/// Whether one of the node's files was corrupted at the given time.
 fn had_damage(evidence: &Evidence, node: usize, at: Nanos) -> bool {
     had(evidence, Effect::Damages, node, at)
 }
@@ -104,20 +106,20 @@ fn had(evidence: &Evidence, effect: Effect, node: usize, at: Nanos) -> bool {
     })
 }
 
-/// Nobody ends by himself unless his disk failed, or he refuses a damaged file.
+/// Checks that a node only exits on its own after a disk failure, or to refuse a corrupt file.
 fn deaths(evidence: &Evidence, examined: &mut Examined) {
     for (at, node, life) in &evidence.lives {
         let Life::Died { code, signal } = life else { continue };
         let refuses = *code == Some(REFUSAL_CODE) && had_damage(evidence, *node, *at);
         if !refuses && !had_broken_disk(evidence, *node, *at) {
             let what =
-                format!("node {} ended by itself (code {code:?}, signal {signal:?})", node + 1);
+                format!("node {} exited unexpectedly (code {code:?}, signal {signal:?})", node + 1);
             examined.violation(*at, what);
         }
     }
 }
 
-/// After each fault, and before the next one, somebody leads again soon.
+/// Checks that there is a leader soon after each fault, unless another fault overlaps.
 fn leaders(evidence: &Evidence, examined: &mut Examined) {
     for fault in evidence.faults.iter().filter(|fault| fault.is_of_nodes()) {
         let until = fault.ends.saturating_add(LED_WITHIN);
@@ -135,13 +137,13 @@ fn leaders(evidence: &Evidence, examined: &mut Examined) {
             .any(|(at, _, status)| (fault.ends..until).contains(at) && status.leader.is_some());
         if !led {
             let what =
-                format!("nobody led within {:.0} s after {}", seconds(LED_WITHIN), fault.kind);
+                format!("no leader within {:.0} s after {}", seconds(LED_WITHIN), fault.kind);
             examined.violation(fault.ends, what);
         }
     }
 }
 
-/// A slow disk makes answers late and silences nobody: syncs are in the way of nothing else.
+/// Checks that a slow disk does not make a node unresponsive: syncs may delay replies but must not block anything else.
 fn slow_disks(evidence: &Evidence, examined: &mut Examined) {
     for fault in evidence.faults.iter().filter(|fault| fault.kind == SLOW) {
         examined.item();
@@ -154,7 +156,7 @@ fn slow_disks(evidence: &Evidence, examined: &mut Examined) {
             if within && after - before > SILENT_MAX {
                 let silent = seconds(after - before);
                 let what = format!(
-                    "node {} was silent for {silent:.1} s since its disk was slow",
+                    "node {} was unresponsive for {silent:.1} s while its disk was slow",
                     fault.nodes.join(", ")
                 );
                 examined.violation(*before, what);
@@ -170,7 +172,7 @@ fn sizes(evidence: &Evidence, examined: &mut Examined) {
         let over = [
             ("resident KiB", footprint.resident_kib, RESIDENT_KIB_MAX),
             ("open files", footprint.open_files, OPEN_FILES_MAX),
-            ("bytes of its folder", footprint.folder_bytes, FOLDER_BYTES_MAX),
+            ("bytes in its data directory", footprint.folder_bytes, FOLDER_BYTES_MAX),
         ];
         for (what, value, max) in over {
             if value > max {
@@ -180,7 +182,7 @@ fn sizes(evidence: &Evidence, examined: &mut Examined) {
         }
     }
     for ((node, what), (value, at)) in worst {
-        examined.violation(at, format!("node {} took {value} {what}", node + 1));
+        examined.violation(at, format!("node {} used {value} {what}", node + 1));
     }
 }
 
@@ -223,7 +225,7 @@ mod tests {
     #[test]
     fn a_panic_is_noticed_but_the_databases_own_on_a_broken_disk() {
         let says = |kind: &str, text: &str| {
-            let lines = fault(kind).map(|line| serde_json::from_value(line).expect("a line"));
+            let lines = fault(kind).map(|line| serde_json::from_value(line).expect("a valid history line"));
             let mut evidence = Evidence::of_lines(lines.to_vec());
             let text = text.to_owned();
             evidence.logs = vec![vec![crate::record::log::Written { at: 20, life: 1, text }]];
@@ -251,7 +253,7 @@ mod tests {
         };
         assert_eq!(says("slow-fsync", SILENT_MAX), 0);
         assert_eq!(says("slow-fsync", SILENT_MAX + 1), 1);
-        assert_eq!(says("pause-any", SILENT_MAX + 1), 0, "it could not say anything");
+        assert_eq!(says("pause-any", SILENT_MAX + 1), 0, "a paused node cannot respond");
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! I15: all nodes say the same of each entry: the same effects in the same order, in the same term, and each
-//! node says it again after a restart. What a node tells without a seam has no gaps either.
+//! I15: all nodes produce the same result for each entry: the same effects in the same order and the same term, also
+//! when they replay it after a restart. A contiguous range that a node logs has no gaps.
 
 use super::Examined;
 use crate::evidence::Evidence;
@@ -13,11 +13,11 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
             let at = evidence.ledger.first_told.get(index).copied();
             let told = account.entries.get(index).map(Vec::as_slice).unwrap_or_default();
             examined.item();
-            // The last entry of an account may have been cut short by the death of its node.
+            // The last entry of a range may be truncated because the node died.
             let is_same = told == agreed.as_slice() || (*index == last && agreed.starts_with(told));
             if !is_same {
                 let what = format!(
-                    "at index {index} node {node} (life {}) says {told:?}, others {agreed:?}",
+                    "at index {index}, node {node} (run {}) logged {told:?}, but others logged {agreed:?}",
                     account.life
                 );
                 examined.violation(at, what);
@@ -45,9 +45,9 @@ mod tests {
     fn a_node_that_says_otherwise_or_leaves_something_out_is_noticed() {
         let full = vec![(1, "a"), (2, "b"), (2, "c"), (3, "d")];
         assert_eq!(says(vec![full.clone(), full.clone()]), 0);
-        assert_eq!(says(vec![full.clone(), vec![(1, "a"), (2, "b")]]), 0, "it died there");
-        assert_eq!(says(vec![full.clone(), vec![(1, "a"), (3, "d")]]), 1, "it left one out");
+        assert_eq!(says(vec![full.clone(), vec![(1, "a"), (2, "b")]]), 0, "the node died there");
+        assert_eq!(says(vec![full.clone(), vec![(1, "a"), (3, "d")]]), 1, "an entry is missing");
         assert_eq!(says(vec![full.clone(), vec![(1, "x"), (2, "b"), (2, "c"), (3, "d")]]), 1);
-        assert_eq!(says(vec![full, vec![(2, "c"), (2, "b"), (3, "d")]]), 1, "another order");
+        assert_eq!(says(vec![full, vec![(2, "c"), (2, "b"), (3, "d")]]), 1, "the order differs");
     }
 }

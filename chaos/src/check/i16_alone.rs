@@ -1,4 +1,4 @@
-//! I16: a node that is alone loses nothing either. The same questions as for several nodes, where there is one.
+//! I16: a single node loses no acknowledged writes. Runs the checks of I4 on a single-node cluster.
 
 use super::{Examined, i04_nothing_lost};
 use crate::evidence::Evidence;

@@ -1,9 +1,9 @@
-//! I17: no battle's rating is lost or counted twice, and only players of one rule set are paired. What each node says of a
-//! player at the end, and once more after all nodes were killed, is what the ends in the log come to: his battles exactly,
-//! and his rating as it is reckoned anew here.
+//! I17: no battle's rating change is lost or counted twice, and only players with the same rule set are paired. Each
+//! node's report on a player, at the end of the run and again after all nodes were killed, must match the battle
+//! results in the Raft log: the exact battle counts, and the rating as recomputed here.
 //!
-//! A battle whose beginning or end nobody lived to tell of may have counted or not. Of its players nothing is known any
-//! more; those who met them later still have so many battles, but some other rating.
+//! A battle whose start or end is missing from all node logs may or may not have counted, so its players are not
+//! checked. For their later opponents, only the battle counts are checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +17,11 @@ use crate::record::{Heard, Nanos};
 
 const START: u32 = 1_200;
 const RANGE: (f64, f64) = (100.0, 3_000.0);
-/// A node may be behind the first one that told of an end, or have known it before that was read.
+/// Tolerance around the time at which a battle's end was first logged. A node may lag behind, or may have applied it
+/// before that log line was read.
 const LAG: Nanos = 2_000_000_000;
 
-/// A player's battles by one rule set, as a node tells them.
+/// A player's statistics for one rule set, as reported by a node.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 struct Rating {
     rule_set_id: String,
@@ -31,19 +32,19 @@ struct Rating {
     draws: u32,
 }
 
-/// The same, as the log has it.
+/// A player's statistics for one rule set, as computed from the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Reckoned {
-    /// `None`: he met somebody whose rating is not known.
+    /// `None` if the player had an opponent whose rating is unknown.
     rating: Option<u32>,
     /// Battles won, lost and drawn.
     games: [u32; 3],
 }
 
-/// What a battle was to a player: the place in [`Reckoned::games`], and what Elo gives for it.
+/// Elo score of a win, a loss and a draw, indexed like [`Reckoned::games`].
 const SCORES: [f64; 3] = [1.0, 0.0, 0.5];
 
-/// By player and rule set, how it stood from which moment on.
+/// Expected statistics by player and rule set, each with the time from which it applies.
 type Book<'a> = BTreeMap<(&'a str, &'a str), Vec<(Nanos, Reckoned)>>;
 
 pub(super) fn examine(evidence: &Evidence) -> Examined {
@@ -54,7 +55,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     for found in evidence.found.iter().filter(|found| found.about.starts_with("ratings ")) {
         let Ok(told) = serde_json::from_str::<Vec<Rating>>(&found.answer) else {
             let (node, item, answer) = (found.node + 1, &found.item, &found.answer);
-            let why = format!("node {node} did not say how {item} is rated: {answer}");
+            let why = format!("node {node} did not return the ratings of {item}: {answer}");
             examined.undecided.push(why);
             continue;
         };
@@ -66,7 +67,8 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Players of battles that nobody has told of wholly, or that may have begun by older rules, which had no ratings.
+/// Returns the players of battles that were not fully logged, or that may have started at an older feature level
+/// without ratings.
 fn unknown(evidence: &Evidence) -> BTreeSet<&str> {
     let (ledger, rooms) = (&evidence.ledger, &evidence.replay.rooms);
     let is_rated = |room: &Room| {
@@ -95,7 +97,7 @@ fn unknown(evidence: &Evidence) -> BTreeSet<&str> {
     unknown
 }
 
-/// Goes through all ends in the order of the log.
+/// Computes the expected statistics by replaying all battle results in log order.
 fn book<'a>(
     evidence: &'a Evidence,
     rule_sets: &BTreeMap<String, &'a str>,
@@ -116,7 +118,7 @@ fn book<'a>(
             continue;
         };
         if rule_set != other {
-            let what = format!("{id}: {first} plays by {rule_set} and {second} by {other}");
+            let what = format!("{id}: {first} uses rule set {rule_set} but {second} uses {other}");
             examined.violation(at, what);
         }
         let scores = match room.result {
@@ -150,7 +152,8 @@ impl Reckoned {
     }
 }
 
-/// A rating after a battle, by both ratings and the player's own number of battles before it.
+/// Returns a player's rating after a battle, from both ratings and the number of battles that the player had played
+/// before.
 fn elo(own: u32, other: u32, played: u32, score: f64) -> u32 {
     let expected = 1.0 / (1.0 + 10_f64.powf((f64::from(other) - f64::from(own)) / 400.0));
     let weight = match played {
@@ -159,7 +162,7 @@ fn elo(own: u32, other: u32, played: u32, score: f64) -> u32 {
         _ => 16.0,
     };
     let after = (f64::from(own) + weight * (score - expected)).round();
-    // A whole number within the range.
+    // The cast is exact: the value is a whole number within the range.
     after.clamp(RANGE.0, RANGE.1) as u32
 }
 
@@ -171,7 +174,7 @@ fn compare(book: &Book<'_>, found: &Found, told: &[Rating], examined: &mut Exami
     for rule_set in rule_sets {
         let rows = book.get(&(player, rule_set)).map(Vec::as_slice).unwrap_or_default();
         let told = told.iter().find(|rating| rating.rule_set_id == rule_set);
-        // The last row that was sure to be there, and those that came at about this time.
+        // Accept the last row that must have been applied, and any rows from around the time of the read.
         let sure = rows.partition_point(|(at, _)| at.saturating_add(LAG) < found.at);
         let may_be = rows[sure..].iter().take_while(|(at, _)| *at <= found.at.saturating_add(LAG));
         let none = Reckoned { rating: Some(START), games: [0; 3] };
@@ -181,7 +184,7 @@ fn compare(book: &Book<'_>, found: &Found, told: &[Rating], examined: &mut Exami
         if !possible.iter().any(|row| row.is(told)) {
             let node = found.node + 1;
             let what = format!(
-                "node {node} says of {player} by {rule_set} {told:?}, and the log comes to {possible:?}"
+                "node {node} reports {told:?} for {player} in {rule_set}, but the Raft log gives {possible:?}"
             );
             examined.violation(found.at, what);
         }
@@ -189,7 +192,7 @@ fn compare(book: &Book<'_>, found: &Found, told: &[Rating], examined: &mut Exami
 }
 
 impl Reckoned {
-    /// Whether this is what was told. Nothing at all is what somebody has who has not played.
+    /// Whether the reported statistics match. A missing report matches a player with no battles.
     fn is(&self, told: Option<&Rating>) -> bool {
         let Some(told) = told else { return self.games == [0; 3] };
         let games = [told.wins, told.losses, told.draws];
@@ -223,14 +226,14 @@ mod tests {
                "games_played": wins + losses + draws})
     }
 
-    /// What is found if a node says this of Ann, after these entries.
+    /// Counts the violations if a node reports the given statistics for Ann after these entries.
     fn says(ann: &[Value], entries: &[&[&str]], rule_sets: [Option<&str>; 2]) -> usize {
         let joins = [join(1, "ann", rule_sets[0]), join(2, "bob", rule_sets[1])].concat();
         let found = json!({"ev": "found", "t": 900 * SECOND, "about": "ratings final-reads", "node": 0, "item": "ann",
                            "answer": json!(ann).to_string()});
         let head = json!({"ev": "run", "seed": 1, "nodes": 1, "seconds": 1.0, "version": "", "plan": [], "redis": false});
         let lines = [&[head][..], &joins, &[found]].concat();
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a line"));
+        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect());
         let told = (1..).zip(entries);
         let log = told.flat_map(|(index, texts)| texts.iter().map(move |it| line(1, index, it)));
@@ -254,12 +257,12 @@ mod tests {
         let ranked = [Some(COMPETITIVE); 2];
         let all = [MATCH, WON, LATER];
         assert_eq!(says(&[row(COMPETITIVE, 1216, [1, 0, 0])], &all, ranked), 0);
-        assert_eq!(says(&[], &all, ranked), 1, "it is lost");
+        assert_eq!(says(&[], &all, ranked), 1, "the result is lost");
         assert_eq!(says(&[row(COMPETITIVE, 1231, [2, 0, 0])], &all, ranked), 1, "twice");
-        assert_eq!(says(&[row(COMPETITIVE, 1200, [1, 0, 0])], &all, ranked), 1, "not the rating");
+        assert_eq!(says(&[row(COMPETITIVE, 1200, [1, 0, 0])], &all, ranked), 1, "the rating did not change");
         let casual = [row("casual_standard_ruleset", 1216, [1, 0, 0])];
-        assert_eq!(says(&casual, &all, [None, None]), 0, "older clients name no rule set");
-        assert_eq!(says(&casual, &all, ranked), 2, "there it did not count, and here it is lost");
+        assert_eq!(says(&casual, &all, [None, None]), 0, "legacy clients send no rule set");
+        assert_eq!(says(&casual, &all, ranked), 2, "counted in the wrong rule set and missing in the right one");
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! I18: a private room has one host, at every index of the log and in what its members are told; and who was told that he
-//! has joined, is ready or has started its battle, has: the log says so.
+//! I18: a private room has one host, both at every log index and in the events that its members receive. Every
+//! acknowledged join, ready and start is in the Raft log.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,10 @@ use crate::evidence::model::Rule;
 use crate::evidence::{Evidence, Op};
 use crate::record::{Call, Deed, Heard, Nanos};
 
-/// How the log begins to tell of a private room, and of a battle.
+/// Prefixes of the logged effects for a private room change and for the start of a battle.
 const CHANGED: &str = "party-changed ";
 const OPENED: &str = "room-opened ";
-/// What a node has written is read some time later, and what it has answered as well.
+/// Tolerance for the delay in reading a node's log lines and responses.
 const LAG: Nanos = 2_000_000_000;
 
 pub(super) fn examine(evidence: &Evidence) -> Examined {
@@ -22,7 +22,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Who has decided in each room, from whoever opened it on; of rooms whose whole story is known.
+/// Returns each room's sequence of hosts, starting with its creator. Covers only rooms whose full history is known.
 fn hosts(evidence: &Evidence, examined: &mut Examined) -> BTreeMap<String, Vec<String>> {
     let mut hosts = BTreeMap::new();
     let last_word = |code: &str| {
@@ -41,7 +41,7 @@ fn hosts(evidence: &Evidence, examined: &mut Examined) -> BTreeMap<String, Vec<S
         match all.first() {
             Some(first) if first == player => {}
             Some(first) => {
-                let what = format!("{player} has opened {code}, and {first} was its first host");
+                let what = format!("{player} created {code}, but its first host was {first}");
                 examined.violation(op.returned, what);
             }
             None => all.push(player.clone()),
@@ -51,13 +51,13 @@ fn hosts(evidence: &Evidence, examined: &mut Examined) -> BTreeMap<String, Vec<S
     hosts
 }
 
-/// Each connection is told of the hosts that there were, in their order, and of none who is not there; and of nobody once
-/// the room is closed.
+/// Checks that each connection receives only actual hosts, in order, that each host is a member, and that no update
+/// follows the closing of the room.
 fn told(evidence: &Evidence, examined: &mut Examined) {
     let hosts = hosts(evidence, examined);
-    // How far each connection was told.
+    // Each connection's position in the room's sequence of hosts.
     let mut places: BTreeMap<(&str, &str), usize> = BTreeMap::new();
-    // The room that each was told of last, and whether it was closed then.
+    // The room of each connection's latest update, and whether that room has been closed since.
     let mut last: BTreeMap<&str, (&str, bool)> = BTreeMap::new();
     for hearing in &evidence.heard {
         let party = match &hearing.heard {
@@ -71,11 +71,11 @@ fn told(evidence: &Evidence, examined: &mut Examined) {
         examined.item();
         let who = hearing.key();
         if last.insert(&hearing.socket, (&party.code, false)) == Some((&party.code, true)) {
-            let what = format!("{who} was told of {} after it was closed", party.code);
+            let what = format!("{who} received an update for {} after it was closed", party.code);
             examined.violation(hearing.at, what);
         }
         if !party.players.iter().chain(&party.spectators).any(|member| *member == party.host) {
-            let what = format!("{who} was told that {} decides in {party:?}", party.host);
+            let what = format!("{who} received non-member {} as the host of {party:?}", party.host);
             examined.violation(hearing.at, what);
         }
         let Some(hosts) = hosts.get(&party.code) else { continue };
@@ -85,14 +85,14 @@ fn told(evidence: &Evidence, examined: &mut Examined) {
             None => {
                 let (code, host) = (&party.code, &party.host);
                 let what =
-                    format!("{who} was told of {host} as host of {code}, where {hosts:?} were");
+                    format!("{who} received {host} as the host of {code}, but its hosts were {hosts:?}");
                 examined.violation(hearing.at, what);
             }
         }
     }
 }
 
-/// What was acknowledged is told by the log, of about that time.
+/// Checks that each acknowledged operation appears in the Raft log at about that time.
 fn acknowledged(evidence: &Evidence, examined: &mut Examined) {
     let mut deeds: BTreeMap<(&str, &str), Vec<&Op>> = BTreeMap::new();
     for op in &evidence.ops {
@@ -105,18 +105,18 @@ fn acknowledged(evidence: &Evidence, examined: &mut Examined) {
         let Some(ok) = tries.iter().find(|op| op.is_ok()) else { continue };
         let Some((begins, has)) = wanted(evidence, ok) else { continue };
         examined.item();
-        // The first try may have been the one that counted.
+        // The first attempt may be the one that took effect.
         let from = tries.iter().map(|op| op.invoked).min().unwrap_or(ok.invoked);
         let time = from.saturating_sub(LAG)..=ok.returned.saturating_add(LAG);
         let mut then = changes.iter().filter(|(at, _)| time.contains(at));
         let is_there = then.any(|(_, text)| text.starts_with(&begins) && text.contains(&has));
         if !is_there && !evidence.ledger.is_dark(from, ok.returned.saturating_add(LAG)) {
-            examined.violation(ok.returned, format!("{} is not in the log", ok.told()));
+            examined.violation(ok.returned, format!("{} is not in the Raft log", ok.told()));
         }
     }
 }
 
-/// What the log tells of private rooms and of battles that begin, and when it was told first.
+/// Returns the logged private room changes and battle starts, each with the time at which it was first logged.
 fn changes(evidence: &Evidence) -> impl Iterator<Item = (Nanos, &str)> {
     let is_wanted = |text: &str| text.starts_with(CHANGED) || text.starts_with(OPENED);
     evidence.ledger.agreed.iter().flat_map(move |(index, told)| {
@@ -125,7 +125,7 @@ fn changes(evidence: &Evidence) -> impl Iterator<Item = (Nanos, &str)> {
     })
 }
 
-/// How the log tells of something that was done: the beginning, and a part of the rest.
+/// Returns the prefix and a substring of the effect that an operation is expected to log.
 fn wanted(evidence: &Evidence, op: &Op) -> Option<(String, String)> {
     let Call::Party { player, session, party, deed, .. } = &op.call else { return None };
     let changed = |what: String| Some((format!("{CHANGED}{party} "), what));
@@ -133,7 +133,7 @@ fn wanted(evidence: &Evidence, op: &Op) -> Option<(String, String)> {
         Deed::Join => changed(format!("joined={player}:{session}")),
         Deed::Watch => changed(format!("watches={player}:{session}")),
         Deed::Ready => {
-            // A host is always ready: who has just become one is told so, and nothing changes.
+            // A host is always ready, so a player who has just become the host gets an ack without any change.
             let party = evidence.replay.parties.by_code.get(party);
             let may_be_host = party.is_some_and(|party| party.hosts.contains(player));
             (!may_be_host).then(|| changed(format!("ready={player} true")))?
@@ -154,7 +154,8 @@ mod tests {
     use crate::evidence::ledger::tests::line;
     use crate::record::Line;
 
-    /// What is found where Ann opens a room and Bob joins it, by these lines of a history and of the log.
+    /// Returns the violations of a history in which Ann creates a room and Bob joins it, with the given extra history
+    /// lines and log.
     fn says(more: &[Value], log: &[&str]) -> Vec<String> {
         let op = |id: u64, player: &str, f: &str, deed: &str, out: Value| {
             let invoke = json!({"ev": "invoke", "t": id * 10, "op": id, "actor": 1, "node": 0, "f": f, "player": player,
@@ -167,7 +168,7 @@ mod tests {
             op(3, "bob", "party", "join", json!({"status": "JOINED"})),
         ];
         let lines = [&lines.concat()[..], more].concat();
-        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a line"));
+        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect());
         evidence.logs = vec![(1..).zip(log).map(|(index, text)| line(1, index, text)).collect()];
         evidence.understand();
@@ -188,10 +189,10 @@ mod tests {
     fn members_are_told_of_the_hosts_that_there_were_in_their_order() {
         let log = [JOINED, HANDED, LATER];
         assert_eq!(says(&[host(50, "ann"), host(60, "ann"), host(70, "bob")], &log), [""; 0]);
-        assert_eq!(says(&[host(70, "bob")], &log), [""; 0], "he came later");
+        assert_eq!(says(&[host(70, "bob")], &log), [""; 0], "Bob connected later");
         assert_eq!(says(&[host(60, "bob"), host(70, "ann")], &log).len(), 1);
-        assert_eq!(says(&[host(60, "bob")], &[JOINED, LATER]).len(), 1, "nobody handed it over");
-        assert_eq!(says(&[host(60, "cid")], &log).len(), 2, "he is not even there");
+        assert_eq!(says(&[host(60, "bob")], &[JOINED, LATER]).len(), 1, "the host was never transferred");
+        assert_eq!(says(&[host(60, "cid")], &log).len(), 2, "Cid is neither a host nor a member");
     }
 
     #[test]

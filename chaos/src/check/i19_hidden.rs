@@ -1,6 +1,6 @@
-//! I19: nobody learns of a battle what he may not know. A player, and whoever watches a public battle, sees a pet once it
-//! has appeared and a skill once it was used, and never what only the owner knows of them. The spectators of a private room
-//! see everything; what they see stays with them.
+//! I19: no client receives battle information that is hidden from it. Players and spectators of a public battle see a
+//! pet once it has appeared and a skill once it has been used, and never the details that only the owner may see.
+//! Spectators of a private room see everything, but that must not leak to the players.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,12 +8,12 @@ use super::Examined;
 use crate::evidence::Evidence;
 use crate::record::Heard;
 
-/// What becomes open to everybody some time. All else stays its owner's.
+/// Kinds of item that are revealed to all viewers at some point. Everything else stays private to its owner.
 const OPENED_LATER: [&str; 2] = ["pet ", "skill "];
 
 pub(super) fn examine(evidence: &Evidence) -> Examined {
     let mut examined = Examined::default();
-    // Since which message something is open, and which messages anybody has heard.
+    // The sequence number at which each item was revealed, and the messages that any client received.
     let mut open: BTreeMap<(&str, &str), i64> = BTreeMap::new();
     let mut heard: BTreeMap<&str, BTreeSet<i64>> = BTreeMap::new();
     for hearing in &evidence.heard {
@@ -35,7 +35,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
         if !plays && !is_public(evidence, room) {
             continue;
         }
-        // What was opened by a message that nobody has heard can't be told from what was not.
+        // If no client received some earlier message, it is unknown whether that message revealed the item.
         let told = heard.get(room.as_str());
         let is_whole = || (1..=*sequence).all(|number| told.is_some_and(|it| it.contains(&number)));
         for item in seen {
@@ -44,7 +44,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
             let is_secret = !OPENED_LATER.iter().any(|kind| item.starts_with(kind));
             if is_secret || (!is_open && is_whole()) {
                 let who = hearing.key();
-                let what = format!("{who} was shown {item} in {room} by message {sequence}");
+                let what = format!("{who} was shown {item} in {room} at message {sequence}");
                 examined.violation(hearing.at, what);
             }
         }
@@ -52,7 +52,7 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Whether a battle is known to be no private room's.
+/// Whether a battle is known not to belong to a private room.
 fn is_public(evidence: &Evidence, room: &str) -> bool {
     let known = evidence.replay.rooms.get(room);
     known.is_some_and(|room| room.party.is_none() && room.seats.len() == 2)
@@ -92,7 +92,7 @@ mod tests {
             line_of("ann", &what)
         };
         let lines = [&[message(1), message(2), message(3)], lines].concat();
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a line"));
+        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect());
         evidence.logs = vec![log.iter().map(|text| line(1, 1, text)).collect()];
         evidence.understand();
@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(says(&PRIVATE, &[appears.clone(), sees("cid", false, 2, &["pet b2"], &[])]), 0);
         assert_eq!(says(&PRIVATE, &[appears, sees("ann", true, 2, &["pet b2"], &[])]), 1);
         let late = sees("ann", true, 9, &["skill s"], &[]);
-        assert_eq!(says(&PUBLIC, &[late]), 0, "nobody heard of what happened before it");
+        assert_eq!(says(&PUBLIC, &[late]), 0, "earlier messages are missing");
     }
 
     #[test]

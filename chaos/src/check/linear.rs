@@ -1,8 +1,8 @@
-//! Linearizability, key by key, with `porcupine-rs`: is there an order of all operations on a key that agrees
-//! with real time and in which each of them could have said what it said?
+//! Per-key linearizability checking with `porcupine-rs`: searches for an order of the operations on a key that is
+//! consistent with real time and with their results.
 //!
-//! An operation of which nobody knows whether it happened returns never, and its model takes it either way.
-//! Keys are kept small by the workload: the search is exponential in what goes on at once.
+//! An operation with an unknown outcome is treated as never returning, so it may or may not have taken effect. The
+//! workload keeps each key's history small, because the search is exponential in the number of concurrent operations.
 
 use std::time::Duration;
 
@@ -11,18 +11,18 @@ use porcupine_rs::{CheckResult, Model, Operation};
 use super::Examined;
 use crate::evidence::Op;
 
-/// Longest search of one key.
+/// Timeout for the search on one key.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// What never returned does so behind everything else.
+/// Return time of an operation that never returned, later than all others.
 const NEVER: i64 = i64::MAX / 2;
 
-/// An operation for the checker; `is_sure` says whether its end is one.
+/// Converts an operation for the checker. If `is_sure` is false, its outcome is unknown and it never returns.
 pub(super) fn operation<M: Model>(op: &Op, what: M::Op, is_sure: bool) -> Operation<M> {
     let returned = if is_sure { i64::try_from(op.returned).unwrap_or(NEVER) } else { NEVER };
     between(op.actor, op.invoked, returned, what)
 }
 
-/// An operation between two moments.
+/// Creates an operation that spans the given interval.
 pub(super) fn between<M: Model>(actor: u32, from: u64, to: i64, what: M::Op) -> Operation<M> {
     Operation {
         client_id: Some(actor),
@@ -33,7 +33,7 @@ pub(super) fn between<M: Model>(actor: u32, from: u64, to: i64, what: M::Op) -> 
     }
 }
 
-/// Examines one key. `key` names it.
+/// Checks the history of one key. `key` names it in messages.
 pub(super) fn check<M: Model + 'static>(
     key: &str,
     history: &[Operation<M>],
@@ -47,7 +47,7 @@ pub(super) fn check<M: Model + 'static>(
         CheckResult::Ok => {}
         CheckResult::Unknown => examined
             .undecided
-            .push(format!("{key}: no order was found or excluded in {PATIENCE:?}")),
+            .push(format!("{key}: the linearizability check timed out after {PATIENCE:?}")),
         CheckResult::Illegal => {
             let first =
                 history.iter().map(|op| op.call_time).min().and_then(|at| u64::try_from(at).ok());
@@ -64,7 +64,7 @@ pub(super) fn check<M: Model + 'static>(
                     format!("[{:.3}-{end} {:?}]", op.call_time as f64 / 1e9, op.op)
                 })
                 .collect();
-            let what = format!("{key}: in no order can all of this be true: {}", told.join(" "));
+            let what = format!("{key}: the history is not linearizable: {}", told.join(" "));
             examined.violation(first, what);
         }
     }

@@ -1,6 +1,6 @@
-//! Part of I5: two who can be matched are matched in the entry in which both can be. After no entry do tickets of
-//! two players wait that nothing keeps from each other: what is decided later is decided in somebody's memory. Who is
-//! paired by rating may have to wait for somebody like him, and is left out.
+//! Part of I5: two compatible tickets are matched in the entry that makes them compatible. If tickets of two different
+//! players are still waiting after an entry, the match is being decided outside the replicated state. Tickets that are
+//! paired by rating may have to wait for a similar opponent, and are excluded.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,15 +10,15 @@ use crate::evidence::Evidence;
 use crate::evidence::ledger::Ledger;
 use crate::record::COMPETITIVE;
 
-/// Tickets that are sure to be pairable, and who sits where.
+/// Tickets that are known to be matchable, and the room in which each session is seated.
 #[derive(Default)]
 struct Queue<'a> {
     waiting: BTreeSet<&'a str>,
     sitting: BTreeMap<&'a str, &'a str>,
-    /// Behind a hole nobody knows who sits where, but of those who came back since.
+    /// After a gap in the log, seats are known only for sessions that have reconnected since.
     is_behind_hole: bool,
     back: BTreeSet<&'a str>,
-    /// Who came last: if it has a seat, that is said at once.
+    /// The session that was just opened. If it has a seat, the next effect restores it.
     came: Option<&'a str>,
 }
 
@@ -41,7 +41,7 @@ pub(super) fn at_once(evidence: &Evidence, examined: &mut Examined) {
         if players.len() > 1 {
             let at = ledger.first_told.get(index).copied();
             let what = format!(
-                "after the entry at {index} {:?} wait and are not matched",
+                "after the entry at {index}, {:?} are still waiting unmatched",
                 std::mem::take(&mut queue.waiting)
             );
             examined.violation(at, what);
@@ -49,7 +49,7 @@ pub(super) fn at_once(evidence: &Evidence, examined: &mut Examined) {
     }
 }
 
-/// Whether somebody went on to tell of later entries: what was told last may have been cut short.
+/// Whether some node logged both this entry and a later one. A node's last entry may be truncated.
 fn is_whole(ledger: &Ledger, index: u64) -> bool {
     let has_more = |entries: &BTreeMap<u64, _>| {
         entries.contains_key(&index) && entries.last_key_value().is_some_and(|(it, _)| *it > index)
@@ -80,7 +80,7 @@ impl<'a> Queue<'a> {
             ["battle-ended" | "battle-aborted", room, ..] => {
                 self.sitting.retain(|_, it| it != room);
             }
-            // Its ticket may be gone, or be kept aside for a while.
+            // The session's ticket may be removed or suspended.
             ["ticket-removed" | "session-closed" | "session-ended", session, ..] => {
                 self.waiting.remove(session);
             }
@@ -89,7 +89,7 @@ impl<'a> Queue<'a> {
         }
     }
 
-    /// Whether it is sure to sit nowhere.
+    /// Whether the session is known to have no seat.
     fn is_free(&self, session: &str) -> bool {
         let is_known = !self.is_behind_hole || self.back.contains(session);
         is_known && !self.sitting.contains_key(session)
@@ -126,12 +126,12 @@ mod tests {
         let later: &[&str] = &["input x #9 tick"];
         assert_eq!(violations(&[ann, MATCHED, later]), 0);
         assert_eq!(violations(&[ann, ADDED, later]), 1);
-        assert_eq!(violations(&[ann, ADDED]), 0, "its end may have been cut off");
-        assert_eq!(violations(&[ann, &["ticket-added ann:2"], later]), 0, "one player's");
+        assert_eq!(violations(&[ann, ADDED]), 0, "the last entry may be truncated");
+        assert_eq!(violations(&[ann, &["ticket-added ann:2"], later]), 0, "both tickets belong to one player");
         let lost: &[&str] = &["session-closed ann:1 s at n1"];
-        assert_eq!(violations(&[ann, lost, ADDED, later]), 0, "it may be kept aside");
+        assert_eq!(violations(&[ann, lost, ADDED, later]), 0, "the ticket may be suspended");
         let again: &[&str] = &["ticket-added cid:1", "ticket-added ann:1"];
-        assert_eq!(violations(&[ann, MATCHED, again, later]), 0, "she still sits in a battle");
+        assert_eq!(violations(&[ann, MATCHED, again, later]), 0, "Ann is still in a battle");
     }
     #[test]
     fn who_sits_is_not_known_behind_a_hole_until_he_comes_back() {
@@ -147,12 +147,12 @@ mod tests {
         };
         let (ann, bob) = ("session-opened ann:1 s at n1", "session-opened bob:1 s at n1");
         let joined = ["ticket-added ann:1", "ticket-added bob:1"];
-        assert_eq!(cut(&joined), 0, "both may sit somewhere");
-        assert_eq!(cut(&[ann, bob, joined[0], joined[1]]), 1, "both sit nowhere");
+        assert_eq!(cut(&joined), 0, "both may have a seat");
+        assert_eq!(cut(&[ann, bob, joined[0], joined[1]]), 1, "neither has a seat");
         assert_eq!(
             cut(&[ann, "seat-back r A", bob, joined[0], joined[1]]),
             0,
-            "she is back in a battle"
+            "Ann is back in a battle"
         );
     }
 }

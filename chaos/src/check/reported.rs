@@ -1,6 +1,7 @@
-//! Part of I11, for games by rules of their own. They tell some things to one player alone, so each client has numbers of
-//! its own, and what it was told is compared with the battle's report: that has everything in one order, and each player
-//! was told all of it but what was for the other one alone. And no battle is given up.
+//! Part of I11, for games with scripted rules. These send some messages to only one player, so each client has its own
+//! sequence numbers. A client's messages are therefore compared with the battle's report, which lists all messages in
+//! one order: each player must receive all of them except those private to the opponent. Also checks that no battle is
+//! aborted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,10 +10,11 @@ use super::games::has_other_team;
 use crate::evidence::Evidence;
 use crate::record::{Heard, Nanos};
 
-/// Types of messages that the examples tell to one player alone, at least sometimes. All others are for both.
+/// Message types that the example games may send to only one player. All others go to both.
 const FOR_ONE: [&str; 3] = ["sighted", "exact", "lines"];
 
-/// What a player was told of a battle, by his own numbers: when, and the message's digest.
+/// The messages that a player received in a battle, by that player's sequence number: the time and the message's
+/// digest.
 type Told<'a> = BTreeMap<i64, (Nanos, &'a str)>;
 
 pub(super) fn as_reported(evidence: &Evidence, examined: &mut Examined) {
@@ -24,7 +26,7 @@ pub(super) fn as_reported(evidence: &Evidence, examined: &mut Examined) {
         let Heard::Battle { room, sequence, kind, story, .. } = &hearing.heard else { continue };
         let told = players.entry((room, &hearing.player)).or_default();
         told.entry(*sequence).or_insert((hearing.at, story));
-        // Who has come back may be told of a battle before he knows its room.
+        // A reconnected player may receive battle messages before learning the room id.
         if kind == "BATTLE_END" && hearing.at < read && !room.is_empty() {
             ended.insert(room.as_str());
         }
@@ -32,7 +34,7 @@ pub(super) fn as_reported(evidence: &Evidence, examined: &mut Examined) {
     players.retain(|(room, _), _| ended.contains(room));
     for ((room, player), told) in &players {
         let Some(report) = evidence.reports.get(*room).filter(|report| !report.is_empty()) else {
-            examined.undecided.push(format!("no report tells what {player} heard in {room}"));
+            examined.undecided.push(format!("no report to compare with the messages of {player} in {room}"));
             continue;
         };
         examined.item();
@@ -42,21 +44,21 @@ pub(super) fn as_reported(evidence: &Evidence, examined: &mut Examined) {
     }
 }
 
-/// Battles that ended without a winner or a draw.
+/// Reports battles that were aborted instead of ending in a win or a draw.
 fn given_up(evidence: &Evidence, examined: &mut Examined) {
     for (index, told) in &evidence.ledger.agreed {
         for room in told.iter().filter_map(|said| said.text.strip_prefix("battle-aborted ")) {
             let known = evidence.replay.rooms.get(room);
             if known.is_some_and(|known| !has_other_team(evidence, known)) {
                 let at = evidence.ledger.first_told.get(index).copied();
-                examined.violation(at, format!("the battle in {room} was given up"));
+                examined.violation(at, format!("the battle in {room} was aborted"));
             }
         }
     }
 }
 
-/// Where a player was told something else than the report says. What he missed while he was away may have been anything, so
-/// each number of messages that he may have been told is followed.
+/// Returns the first mismatch between a player's messages and the report. Messages missed while disconnected are
+/// unknown, so this tracks every possible count of messages sent to the player so far.
 fn difference(report: &[(String, String)], told: &Told<'_>) -> Option<(Nanos, String)> {
     let (last, (at, _)) = told.last_key_value()?;
     let mut counts = BTreeSet::from([0]);
@@ -68,13 +70,13 @@ fn difference(report: &[(String, String)], told: &Told<'_>) -> Option<(Nanos, St
         }
         if next.is_empty() {
             let at = counts.iter().filter_map(|count| told.get(count)).map(|(at, _)| *at).min();
-            let what = format!("he was told something else than the report's #{number} ({kind})");
+            let what = format!("received a message that differs from #{number} ({kind}) in the report");
             return Some((at.unwrap_or_default(), what));
         }
         counts = next;
     }
     let is_all = counts.last().is_some_and(|count| count > last);
-    (!is_all).then(|| (*at, format!("he was told #{last}, which is more than the report has")))
+    (!is_all).then(|| (*at, format!("received #{last}, which is beyond the end of the report")))
 }
 
 #[cfg(test)]
@@ -94,7 +96,7 @@ mod tests {
         ("BATTLE_END", "end"),
     ];
 
-    /// What is found if these players were told this, by their own numbers.
+    /// Returns the violations if these players received these messages, each with their own sequence numbers.
     fn says(told: &[(&str, &[(i64, &str)])]) -> Vec<String> {
         let mut lines = vec![
             json!({"ev": "run", "seed": 1, "nodes": 3, "seconds": 1.0, "version": "", "plan": [], "redis": false,
@@ -103,7 +105,7 @@ mod tests {
         for (player, heard) in told {
             lines.extend((0..).zip(*heard).map(|(place, (sequence, story))| {
                 let kind = REPORT.iter().find(|(_, known)| known == story).map_or("taken", |it| it.0);
-                // Who has missed something has been away.
+                // A gap in the numbers means that the player reconnected on a new socket.
                 let socket = format!("{player} {}", sequence - place);
                 json!({"ev": "heard", "t": 1, "actor": 1, "node": 0, "player": player, "session": "s",
                        "socket": socket, "what": "battle", "room": "r", "sequence": sequence, "kind": kind,
@@ -120,21 +122,21 @@ mod tests {
     fn whoever_hears_another_battle_than_its_report_tells_is_noticed() {
         let ann = [(0, "start"), (1, "for ann"), (2, "one"), (3, "two"), (4, "end")];
         let bob = [(0, "start"), (1, "one"), (2, "two"), (3, "end")];
-        assert_eq!(says(&[("ann", &ann), ("bob", &bob)]), [""; 0], "each has his own numbers");
+        assert_eq!(says(&[("ann", &ann), ("bob", &bob)]), [""; 0], "each player has their own numbers");
         assert_eq!(
             says(&[("ann", &[ann[0], ann[4]]), ("bob", &bob[2..])]),
             [""; 0],
-            "both were away"
+            "both missed messages while disconnected"
         );
         assert_eq!(
             says(&[("ann", &[(0, "start"), (5, "end")])]).len(),
             1,
-            "so much never happened"
+            "the report has fewer messages"
         );
         let other = [(0, "start"), (1, "one"), (2, "three"), (3, "end")];
         assert_eq!(says(&[("ann", &ann), ("bob", &other)]).len(), 1);
         let less = [(0, "start"), (1, "one"), (2, "end")];
-        assert_eq!(says(&[("bob", &less)]).len(), 1, "it is for both, and he never heard it");
+        assert_eq!(says(&[("bob", &less)]).len(), 1, "Bob never received a message meant for both");
         let more = [(0, "start"), (1, "one"), (2, "two"), (3, "end"), (4, "end")];
         assert_eq!(says(&[("bob", &more)]).len(), 1);
     }
@@ -148,7 +150,7 @@ mod tests {
                 [invoke, json!({"ev": "return", "t": at + 1, "op": id, "class": "ok"})]
             };
             let lines = [op(1, "activate", activated), op(2, "join", 20)].concat();
-            let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a line"));
+            let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
             let mut evidence = Evidence::of_lines(lines.collect());
             let told = ["room-opened r A=ann B=bob home=n1", "battle-aborted r"];
             evidence.logs = vec![(30..).zip(told).map(|(at, text)| line(1, at, text)).collect()];

@@ -1,18 +1,18 @@
-//! Sessions that fought, each with what it asked and heard: what several checks look at.
+//! Groups operations and received events by session, for use by several checks.
 
 use std::collections::BTreeMap;
 
 use crate::evidence::{Evidence, Hearing, Op};
 use crate::record::{CASUAL, Call};
 
-/// One session's story.
+/// The history of one session.
 #[derive(Default)]
 pub(super) struct Session<'a> {
     pub(super) ops: Vec<&'a Op>,
     pub(super) heard: Vec<&'a Hearing>,
 }
 
-/// All of them, by `player:session`.
+/// Returns all sessions, keyed by `player:session`.
 pub(super) fn sessions(evidence: &Evidence) -> BTreeMap<String, Session<'_>> {
     let mut sessions: BTreeMap<String, Session<'_>> = BTreeMap::new();
     for op in &evidence.ops {
@@ -26,7 +26,7 @@ pub(super) fn sessions(evidence: &Evidence) -> BTreeMap<String, Session<'_>> {
     sessions
 }
 
-/// The rule set that each session has queued for. It is always the same one.
+/// Returns the rule set that each session queued for. A session always uses the same one.
 pub(super) fn rule_sets(evidence: &Evidence) -> BTreeMap<String, &str> {
     let joins = evidence.ops.iter().filter_map(|op| match &op.call {
         Call::Join { rule_set, .. } => {
@@ -37,7 +37,7 @@ pub(super) fn rule_sets(evidence: &Evidence) -> BTreeMap<String, &str> {
     joins.collect()
 }
 
-/// Whose an operation is.
+/// Returns the `player:session` key of an operation, if it has one.
 pub(super) fn key(call: &Call) -> Option<String> {
     match call {
         Call::Connect { player, session }

@@ -1,5 +1,5 @@
-//! Valid, invalid, or unknown. A run in which a planned fault did not happen, or in which a promise had nothing
-//! to be about, is unknown: silence is no proof.
+//! The verdict of a run: valid, invalid or unknown. It is unknown if a planned fault was not injected or an invariant
+//! was not exercised, because the absence of violations then proves nothing.
 
 use std::fmt;
 
@@ -27,27 +27,27 @@ impl fmt::Display for Verdict {
     }
 }
 
-/// A verdict and why.
+/// A verdict with its reasons.
 #[derive(Debug, Serialize)]
 pub(crate) struct Judgement {
     pub(crate) verdict: Verdict,
-    /// Why it is not valid, most important first.
+    /// Reasons why the run is not valid, most important first.
     pub(crate) reasons: Vec<String>,
 }
 
-/// Broken promises that are told.
+/// Maximum number of violations listed.
 const REASONS_MAX: usize = 20;
-/// Undecided things that are told for each promise.
+/// Maximum number of undecided cases listed per invariant.
 const UNDECIDED_MAX: usize = 3;
 
 pub(crate) fn judge(evidence: &Evidence, said: &[Said]) -> Judgement {
     let broken = said.iter().flat_map(|said| {
-        said.violations.iter().map(move |violation| format!("{} broken: {violation}", said.id))
+        said.violations.iter().map(move |violation| format!("{} violated: {violation}", said.id))
     });
     let broken: Vec<String> = broken.collect();
     let mut unknown = Vec::new();
     if evidence.phase("end").is_none() {
-        unknown.push("the run did not come to its end".to_owned());
+        unknown.push("the run did not finish".to_owned());
     }
     for (number, kind) in (1..).zip(&evidence.head.plan) {
         let outcome = evidence.faults.iter().find(|fault| fault.number == number);
@@ -57,16 +57,16 @@ pub(crate) fn judge(evidence: &Evidence, said: &[Said]) -> Judgement {
                 unknown.push(format!("fault {number} ({kind}) was skipped: {reason}"));
             }
             Some(Outcome::Indeterminate { reason }) => {
-                unknown.push(format!("fault {number} ({kind}) may not have happened: {reason}"));
+                unknown.push(format!("fault {number} ({kind}) may not have been injected: {reason}"));
             }
-            None => unknown.push(format!("fault {number} ({kind}) was never tried")),
+            None => unknown.push(format!("fault {number} ({kind}) was never attempted")),
         }
     }
     let spared = games::spared(evidence).into_iter();
-    unknown.extend(spared.map(|game| format!("no node was broken in a battle of {game}")));
+    unknown.extend(spared.map(|game| format!("no node fault was injected during a battle of {game}")));
     for said in said.iter().filter(|said| said.wanted) {
         if said.items == 0 {
-            unknown.push(format!("{} had nothing to look at", said.id));
+            unknown.push(format!("{} was not exercised", said.id));
         }
         let undecided = said.undecided.iter().take(UNDECIDED_MAX);
         unknown.extend(undecided.map(|why| format!("{} undecided: {why}", said.id)));
@@ -115,7 +115,7 @@ mod tests {
             json!({"ev": "phase", "t": 9, "phase": "end"}),
         ];
         Evidence::of_lines(
-            lines.into_iter().map(|it| serde_json::from_value(it).expect("a line")).collect(),
+            lines.into_iter().map(|it| serde_json::from_value(it).expect("a valid history line")).collect(),
         )
     }
 
@@ -126,17 +126,17 @@ mod tests {
             json!({"ev": "fault-ends", "t": 2, "fault": 1, "outcome": "skipped", "reason": "r"});
         let verdict = |outcome: &Value, said: Said| judge(&evidence(outcome), &[said]).verdict;
         assert_eq!(verdict(&installed, said(1, 0)), Verdict::Valid);
-        assert_eq!(verdict(&installed, said(0, 0)), Verdict::Unknown, "nothing was looked at");
-        assert_eq!(verdict(&skipped, said(1, 0)), Verdict::Unknown, "nothing was broken");
+        assert_eq!(verdict(&installed, said(0, 0)), Verdict::Unknown, "nothing was examined");
+        assert_eq!(verdict(&skipped, said(1, 0)), Verdict::Unknown, "no fault was injected");
         assert_eq!(
             verdict(&skipped, said(1, 1)),
             Verdict::Invalid,
-            "a broken promise is one in any case"
+            "a violation always makes a run invalid"
         );
         assert_eq!(
             judge(&Evidence::default(), &[said(1, 0)]).verdict,
             Verdict::Unknown,
-            "it has no end"
+            "the run did not finish"
         );
     }
 }

@@ -1,10 +1,10 @@
-//! Part of I12: what a node says at its start that it finds on its disk is not older than what it had said
-//! before that it has there.
+//! Part of I12: the vote that a node reads from disk at startup is not older than any vote that it previously reported
+//! as persisted.
 
 use super::Examined;
 use crate::evidence::Evidence;
 
-/// What a node says of its folder at each start.
+/// Message of the log line in which a node reports its persisted state at startup.
 const OPENED: &str = "the data folder is open";
 
 pub(super) fn found_again(evidence: &Evidence, examined: &mut Examined) {
@@ -12,7 +12,7 @@ pub(super) fn found_again(evidence: &Evidence, examined: &mut Examined) {
         for line in log.iter().filter(|line| line.text.contains(OPENED)) {
             let Ok(said) = serde_json::from_str::<serde_json::Value>(&line.text) else { continue };
             let found = said["raft.vote_term"].as_u64().unwrap_or_default();
-            // A wiped folder has no votes to remember.
+            // Votes from before the directory was wiped do not count.
             let since = evidence.wiped(node, line.at).map_or(0, |(at, _)| at);
             let before = evidence
                 .samples
@@ -22,7 +22,7 @@ pub(super) fn found_again(evidence: &Evidence, examined: &mut Examined) {
             examined.item();
             if found < term {
                 let what = format!(
-                    "node {} had voted in term {term}, and its life {} finds a vote of term {found}",
+                    "node {} had voted in term {term}, but on start {} it read a vote for term {found}",
                     node + 1,
                     line.life
                 );
@@ -47,7 +47,7 @@ mod tests {
                 "vote": {"term": 3, "node": 1}, "committedIndex": 5, "appliedIndex": 5,
                 "snapshotIndex": 0, "members": [1]}),
         ];
-        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a line"));
+        let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect::<Vec<Line>>());
         let text = json!({"message": OPENED, "raft.vote_term": found}).to_string();
         evidence.logs = vec![vec![Written { at: 9, life: 2, text }]];
@@ -59,8 +59,8 @@ mod tests {
     #[test]
     fn a_vote_that_a_restart_has_forgotten_is_noticed() {
         assert_eq!(violations(&json!(3)), 0);
-        assert_eq!(violations(&json!(4)), 0, "it may have voted since");
+        assert_eq!(violations(&json!(4)), 0, "the node may have voted since");
         assert_eq!(violations(&json!(2)), 1);
-        assert_eq!(violations(&json!(null)), 1, "it finds none");
+        assert_eq!(violations(&json!(null)), 1, "the node finds no vote");
     }
 }

@@ -1,8 +1,8 @@
-//! The witness, in linear time: each acknowledged operation has a place in the log, and the places are in the
-//! order of real time. If one operation returned before another was sent, its index is the lower one.
+//! Linear-time check that uses the Raft log as a linearization witness. Each acknowledged operation has a log index,
+//! and the indexes follow real time: an operation that returned before another was sent has the lower index.
 //!
-//! The wire carries no indexes. But each node says which proposal an event of a socket became, and all nodes
-//! say in which entry each proposal is: that is the place.
+//! Responses carry no indexes. Instead, each node logs which proposal a socket event became, and all nodes log which
+//! entry contains each proposal.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::Examined;
 use crate::evidence::{Evidence, Op};
 use crate::record::{Call, OpId};
 
-/// Which proposal each operation became.
+/// Maps operations to their proposals and log indexes.
 pub(super) struct Places<'a> {
     requests: BTreeMap<OpId, &'a str>,
 }
@@ -18,14 +18,14 @@ pub(super) struct Places<'a> {
 impl<'a> Places<'a> {
     pub(super) fn of(evidence: &'a Evidence) -> Self {
         let mut requests = BTreeMap::new();
-        // Proposals of one socket and event, oldest first, each taken by one operation.
+        // Per socket and event, the number of proposals already matched. Each belongs to one operation, oldest first.
         let mut taken: BTreeMap<(&str, &str), usize> = BTreeMap::new();
         for op in &evidence.ops {
             let (Some(socket), Some(event)) = (&op.socket, event(&op.call)) else { continue };
             let Some(proposals) = evidence.ledger.proposals.get(socket) else { continue };
             let of_event: Vec<_> = proposals.iter().filter(|it| it.event == event).collect();
             let next = taken.entry((socket, event)).or_default();
-            // One that came before this operation was asked is another one's, which was never answered.
+            // A proposal from before this operation was invoked belongs to an earlier one that got no response.
             while of_event.get(*next).is_some_and(|it| it.at < op.invoked) {
                 *next += 1;
             }
@@ -37,18 +37,18 @@ impl<'a> Places<'a> {
         Self { requests }
     }
 
-    /// The proposal that an operation became, if it became one.
+    /// Returns the request id of the operation's proposal, if it has one.
     pub(super) fn request(&self, op: &Op) -> Option<&'a str> {
         self.requests.get(&op.id).copied()
     }
 
-    /// Where an operation is in the log, if anything followed from it.
+    /// Returns the operation's log index, if it had any effects.
     pub(super) fn index(&self, evidence: &Evidence, op: &Op) -> Option<u64> {
         evidence.ledger.index_of.get(self.request(op)?).copied()
     }
 
-    /// Whether it may be in the log though nobody tells of it: a node that died may have taken the news along,
-    /// and where all were dead at once nobody else has it.
+    /// Whether the operation could be in the Raft log without appearing in the node logs. A node may have died before
+    /// logging it, and if all nodes died at once, none has logged it.
     pub(super) fn may_be_missing(&self, evidence: &Evidence, tries: &[&Op]) -> bool {
         let untold = tries.iter().any(|op| self.request(op).is_none());
         untold || !evidence.ledger.holes.is_empty()
@@ -81,13 +81,14 @@ pub(super) fn examine(evidence: &Evidence) -> Examined {
     examined
 }
 
-/// Goes through time once: the highest place among those that have returned must be below each that is sent.
+/// Sweeps through time once. Each operation's index must be above the highest index of the operations that returned
+/// before it was sent.
 fn in_order(placed: &[(&Op, u64)], examined: &mut Examined) {
     let mut by_return: Vec<_> = placed.iter().collect();
     by_return.sort_by_key(|(op, _)| op.returned);
     let mut returned = by_return.into_iter().peekable();
     let mut highest: Option<(&Op, u64)> = None;
-    // Operations come in the order in which they were sent.
+    // Operations are sorted by invocation time.
     for (op, index) in placed {
         while let Some((before, place)) =
             returned.next_if(|(before, _)| before.returned < op.invoked)
@@ -98,7 +99,7 @@ fn in_order(placed: &[(&Op, u64)], examined: &mut Examined) {
         }
         if let Some((before, place)) = highest.filter(|(_, place)| place >= index) {
             let what = format!(
-                "{} is at {place}, and {}, which was sent after its return, at {index}",
+                "{} is at index {place}, but {}, sent after it returned, is at index {index}",
                 before.told(),
                 op.told()
             );
@@ -107,7 +108,7 @@ fn in_order(placed: &[(&Op, u64)], examined: &mut Examined) {
     }
 }
 
-/// An acknowledged join has put a ticket into the queue, by one of its tries.
+/// Checks that one of the attempts of each acknowledged join added a ticket to the queue.
 fn joins(evidence: &Evidence, places: &Places<'_>, examined: &mut Examined) {
     let mut joins: BTreeMap<(&str, &str), Vec<&Op>> = BTreeMap::new();
     for op in &evidence.ops {
@@ -127,7 +128,7 @@ fn joins(evidence: &Evidence, places: &Places<'_>, examined: &mut Examined) {
                 .is_some_and(|told| told.iter().any(|it| it.text == wanted))
         });
         if !has && !places.may_be_missing(evidence, tries) {
-            examined.violation(ok.returned, format!("{} put no ticket into the queue", ok.told()));
+            examined.violation(ok.returned, format!("{} added no ticket to the queue", ok.told()));
         }
     }
 }
@@ -141,7 +142,7 @@ mod tests {
     use crate::record::Line;
     use crate::record::log::Written;
 
-    /// Two joins, one after the other, at these places of the log.
+    /// Counts the violations for two sequential joins at the given log indexes.
     fn says(first: u64, second: u64) -> usize {
         let mut lines = Vec::new();
         let mut log = Vec::new();
@@ -164,7 +165,7 @@ mod tests {
             log.push(Written { at: at + 15, life: 1, text: became.to_string() });
             log.push(line(1, place, &format!("ticket-added p:s{number}")));
         }
-        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a line"));
+        let lines = lines.into_iter().map(|it| serde_json::from_value::<Line>(it).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect());
         evidence.logs = vec![log];
         evidence.understand();

@@ -1,12 +1,12 @@
-//! From which addresses clients call: each actor has one of its own, whatever the nodes are joined by.
+//! Source IP addresses of test clients. Each actor has its own, regardless of how the nodes are networked.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-/// Where clients are, as seen from network namespaces: all of it belongs to this program.
+/// Subnet of the clients as seen from the network namespaces. The chaos tool owns all of it.
 pub(crate) const CLIENTS: &str = "10.78.0.0/16";
 
-/// From where a client with this address of the loopback reaches a node: from there, or with the same last numbers
-/// from what is this suite's own.
+/// Returns the source IP address for reaching a node: the client's loopback address if the node is on loopback, and
+/// otherwise the address in [`CLIENTS`] with the same last two octets.
 pub(super) fn client_address(from: Ipv4Addr, to: SocketAddr) -> Ipv4Addr {
     let [.., high, low] = from.octets();
     if to.ip().is_loopback() { from } else { Ipv4Addr::new(10, 78, high, low) }

@@ -1,35 +1,35 @@
-//! The frames of Socket.IO 4 over a websocket, as text: Engine.IO packet type, Socket.IO packet type, ack id,
-//! JSON. Only what a client of the default namespace meets.
+//! Socket.IO 4 text frames over WebSocket: Engine.IO packet type, Socket.IO packet type, ack id and JSON. Covers only
+//! what a client of the default namespace needs.
 
 use serde_json::{Value, json};
 
-/// What the server can say.
+/// A frame sent by the server.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Frame {
-    /// The handshake of Engine.IO.
+    /// Engine.IO handshake.
     Open,
-    /// Engine.IO's ping, to be answered with [`PONG`].
+    /// Engine.IO ping, which requires a [`PONG`].
     Ping,
-    /// What asks for nothing.
+    /// A frame that needs no action.
     Noop,
     /// The transport is being closed.
     Close,
-    /// The namespace is joined, by a socket of this id.
+    /// Connected to the namespace, with the socket id.
     Connected(String),
-    /// The namespace is refused, with its text.
+    /// The namespace connection was rejected, with the error message.
     Refused(String),
-    /// The server says goodbye: a client does not come back by itself.
+    /// The server disconnected the socket. Clients do not reconnect automatically after this.
     Dismissed,
     /// An event and its first argument.
     Event(String, Value),
-    /// The answer to the event with this id.
+    /// Ack of the event with this id.
     Ack(u64, Value),
 }
 
-/// Answer to [`Frame::Ping`].
+/// Reply to [`Frame::Ping`].
 pub(crate) const PONG: &str = "3";
 
-/// Reads one text frame of the server; nothing, if it is none that a client would understand.
+/// Decodes a text frame from the server. Returns `None` if it is invalid.
 pub(crate) fn decode(text: &str) -> Option<Frame> {
     let (kind, rest) = text.split_at_checked(1)?;
     match kind {
@@ -59,7 +59,7 @@ fn packet(text: &str) -> Option<Frame> {
     }
 }
 
-/// An event as a client sends it, with an ack id if an answer is wanted.
+/// Encodes a client event, with an ack id if an ack is wanted.
 pub(crate) fn event(name: &str, args: &[&Value], ack: Option<u64>) -> String {
     let mut all = vec![json!(name)];
     all.extend(args.iter().copied().cloned());
@@ -67,7 +67,7 @@ pub(crate) fn event(name: &str, args: &[&Value], ack: Option<u64>) -> String {
     format!("42{id}{}", Value::Array(all))
 }
 
-/// The packet that joins the default namespace.
+/// Encodes the packet that connects to the default namespace.
 pub(crate) fn connect(token: Option<&str>) -> String {
     token.map_or_else(|| "40".to_owned(), |token| format!("40{}", json!({ "token": token })))
 }

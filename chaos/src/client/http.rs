@@ -1,5 +1,5 @@
-//! A small HTTP client: one request, one connection, the whole answer. No retries: those are decided by who
-//! asks, and each try is written down.
+//! Minimal HTTP client that opens one connection per request and reads the whole response. It never retries: the caller
+//! decides on retries and records each attempt.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -14,27 +14,27 @@ use tokio::net::{TcpSocket, TcpStream};
 
 use super::address::client_address;
 
-/// Largest answer that is read.
+/// Maximum size of a response body.
 const BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
 const KEY: HeaderName = HeaderName::from_static("idempotency-key");
 
-/// Why there is no answer.
+/// Error of a request that got no response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NoAnswer {
-    /// Nothing was sent: it can't have happened.
+    /// The request was not sent, so it had no effect.
     Unsent(String),
-    /// It was sent, or may have been.
+    /// The request was or may have been sent.
     Lost(String),
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     pub(crate) status: u16,
     pub(crate) body: Value,
 }
 
-/// A request under construction.
+/// HTTP request builder.
 pub(crate) struct Http {
     address: SocketAddr,
     from: Ipv4Addr,
@@ -62,13 +62,13 @@ impl Http {
         Self { address, from: Ipv4Addr::LOCALHOST, method, path, headers, body: Bytes::new() }
     }
 
-    /// From another address of this machine: what is counted or remembered by address is then this actor's own.
+    /// Sets the source IP address, so that per-address limits and state apply to this actor only.
     pub(crate) fn from(mut self, from: Ipv4Addr) -> Self {
         self.from = from;
         self
     }
 
-    /// With the client's own id of this request.
+    /// Sets the idempotency key.
     pub(crate) fn request(mut self, id: Option<&str>) -> Self {
         self.headers.extend(id.map(|id| (KEY, id.to_owned())));
         self
@@ -85,14 +85,14 @@ impl Http {
         self
     }
 
-    /// Sends it and reads the whole answer.
+    /// Sends the request and reads the whole response.
     pub(crate) async fn send(self, patience: Duration) -> Result<Answer, NoAnswer> {
         let deadline = tokio::time::Instant::now() + patience;
         let opening = tokio::time::timeout_at(deadline, connect(self.address, self.from));
         let stream = match opening.await {
             Ok(Ok(stream)) => stream,
             Ok(Err(error)) => return Err(NoAnswer::Unsent(error.to_string())),
-            Err(_) => return Err(NoAnswer::Unsent("no connection in time".to_owned())),
+            Err(_) => return Err(NoAnswer::Unsent("connection timed out".to_owned())),
         };
         match tokio::time::timeout_at(deadline, self.exchange(stream)).await {
             Ok(Ok(answer)) => Ok(answer),
@@ -107,7 +107,7 @@ impl Http {
     ) -> Result<Answer, Box<dyn std::error::Error + Send + Sync>> {
         let (mut sender, connection) =
             hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-        // It ends with the sender, or with its peer.
+        // The task ends when the sender is dropped or the server closes the connection.
         tokio::spawn(connection);
         let host = self.address.to_string();
         let mut request = Request::builder().method(self.method).uri(self.path).header(HOST, host);
@@ -123,10 +123,10 @@ impl Http {
     }
 }
 
-/// A connection from a certain address of this machine.
+/// Opens a TCP connection from the given local IP address.
 pub(crate) async fn connect(to: SocketAddr, from: Ipv4Addr) -> std::io::Result<TcpStream> {
     let socket = TcpSocket::new_v4()?;
-    // Many connections go, one after the other: their ports may be used again for another peer.
+    // Many short-lived connections are opened, so allow their ports to be reused.
     socket.set_reuseaddr(true)?;
     socket.bind(SocketAddr::from((client_address(from, to), 0)))?;
     socket.set_nodelay(true)?;

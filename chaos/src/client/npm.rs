@@ -1,6 +1,5 @@
-//! The official Socket.IO client, from npm: one process of Node holds the sockets of all who use it, and says in lines
-//! what they hear. What it is told and what it tells are the protocol's frames, so that whoever plays does not know
-//! which client he has.
+//! Bridge to the official Socket.IO client from npm. One Node.js process holds the sockets of all actors that use it,
+//! and communicates over a line protocol. The lines carry Socket.IO frames, so actors work the same with either client.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -20,31 +19,31 @@ use super::address::client_address;
 use super::socket::Dial;
 use crate::broken::{Broken, Doing as _};
 
-/// What Node runs.
+/// The script that Node.js runs.
 const SCRIPT: &str = include_str!("npm.js");
-/// Where the packages are, of which the tests of `tests/js` have a list.
+/// Directory of the npm packages, shared with the tests in `tests/js`.
 pub(crate) const PACKAGES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/js");
-/// Lines to Node, and to one socket, that nobody has read yet; more than a battle has.
+/// Capacity of the line queues to Node.js and to each socket. Larger than a whole battle.
 const UNREAD_MAX: usize = 8_192;
 
-/// Who reads which socket's lines; `None` once Node is gone.
+/// Channel to each socket's reader, by socket number. `None` once Node.js has exited.
 type Readers = Arc<Mutex<Option<BTreeMap<u64, mpsc::Sender<String>>>>>;
 
-/// The process of Node. It ends with the last who has it.
+/// Handle to the Node.js process, which is killed when the last clone is dropped.
 #[derive(Clone, Debug)]
 pub(crate) struct Npm(Arc<Inner>);
 
 #[derive(Debug)]
 struct Inner {
     next: AtomicU64,
-    /// Whether somebody was let in.
+    /// Whether any socket has connected successfully.
     connected: AtomicBool,
     lines: mpsc::Sender<String>,
     readers: Readers,
     _node: Child,
 }
 
-/// Whether Node and these packages are here.
+/// Whether Node.js and the given packages are installed.
 pub(crate) fn are_installed(packages: &[&str]) -> bool {
     let node = std::process::Command::new("node").arg("--version").output();
     let all = Path::new(PACKAGES).join("node_modules");
@@ -53,12 +52,12 @@ pub(crate) fn are_installed(packages: &[&str]) -> bool {
 }
 
 impl Npm {
-    /// Whether it is here.
+    /// Whether Node.js and `socket.io-client` are installed.
     pub(crate) fn is_installed() -> bool {
         are_installed(&["socket.io-client"])
     }
 
-    /// Starts Node.
+    /// Starts the Node.js process.
     pub(crate) fn start() -> Result<Self, Broken> {
         let mut node = Command::new("node")
             .args(["-e", SCRIPT])
@@ -67,9 +66,9 @@ impl Npm {
             .stdout(Stdio::piped())
             .kill_on_drop(true)
             .spawn()
-            .doing("start Node for the official client")?;
+            .doing("start Node.js for the official client")?;
         let (Some(mut stdin), Some(stdout)) = (node.stdin.take(), node.stdout.take()) else {
-            return Err(Broken::new("start Node for the official client", "it has no pipes"));
+            return Err(Broken::new("start Node.js for the official client", "its stdin or stdout is not piped"));
         };
         let (lines, mut unsent) = mpsc::channel::<String>(UNREAD_MAX);
         tokio::spawn(async move {
@@ -92,17 +91,17 @@ impl Npm {
         Ok(Self(Arc::new(Inner { next, connected, lines, readers, _node: node })))
     }
 
-    /// Somebody was let in by this client.
+    /// Records that a socket has connected through this client.
     pub(super) fn connected(&self) {
         self.0.connected.store(true, Ordering::Relaxed);
     }
 
-    /// Whether somebody was let in, and Node is still there.
+    /// Whether a socket has connected and Node.js is still running.
     pub(crate) fn has_served(&self) -> bool {
         self.0.connected.load(Ordering::Relaxed) && self.0.readers.lock().is_some()
     }
 
-    /// Begins to connect: what is said from then on, and what is heard, frame by frame.
+    /// Starts connecting a socket. Returns its sender and its stream of received frames.
     pub(crate) fn open(&self, dial: &Dial) -> (Line, BoxStream<'static, Result<String, String>>) {
         let number = self.0.next.fetch_add(1, Ordering::Relaxed);
         let (reader, heard) = mpsc::channel(UNREAD_MAX);
@@ -134,20 +133,20 @@ fn deliver(readers: &Readers, line: &str) {
     let Ok(number) = number.parse::<u64>() else { return };
     let mut readers = readers.lock();
     let Some(readers) = readers.as_mut() else { return };
-    // Who reads so little is cut, as a slow client is.
+    // Disconnect a reader whose queue is full, like any slow client.
     if readers.get(&number).is_some_and(|reader| reader.try_send(frame.to_owned()).is_err()) {
         readers.remove(&number);
     }
 }
 
-/// What one socket says. Dropped, its connection is cut without a word.
+/// Sending half of a socket. Dropping it closes the connection without a disconnect packet.
 pub(crate) struct Line {
     number: u64,
     npm: Npm,
 }
 
 impl Line {
-    /// Says a frame; false if Node is gone, or does not read.
+    /// Sends a frame. Returns false if Node.js has exited or is not reading.
     pub(crate) fn say(&self, frame: &str) -> bool {
         self.npm.0.lines.try_send(format!("{} {frame}\n", self.number)).is_ok()
     }

@@ -1,16 +1,16 @@
-//! Who asks is answered in time, whatever the answer is.
+//! Part of I14: every request gets a response in time, even if it is an error.
 
 use crate::check::Examined;
 use crate::evidence::{Evidence, Fault, Op};
 use crate::faults::{Effect, Kind};
 use crate::record::{Call, Class, Life, Nanos};
 
-/// Redis refuses all writes: nobody who plays may notice.
+/// The fault in which Redis rejects all writes. Players must not be affected.
 const REFUSING: &str = Kind::RedisFull.name();
-/// For so long after a fault of nodes an answer may be missing for its sake.
+/// A missing response within this time after a node fault may have been caused by that fault.
 const AFTERMATH: Nanos = 5_000_000_000;
 
-/// A node that can answer does so in time, also when it has to say that it can't tell.
+/// Checks that a node that is able to respond does so in time, even if only to report an unknown outcome.
 pub(super) fn answers(evidence: &Evidence, examined: &mut Examined) {
     for op in &evidence.ops {
         if op.returned == Nanos::MAX {
@@ -22,12 +22,12 @@ pub(super) fn answers(evidence: &Evidence, examined: &mut Examined) {
         let is_excused =
             || was_silenced(evidence, op) || could_not_open(evidence, op) || was_gone(evidence, op);
         if is_late && !is_excused() {
-            examined.violation(op.invoked, format!("{}: the node could have answered", op.told()));
+            examined.violation(op.invoked, format!("{}: the node should have responded", op.told()));
         }
     }
 }
 
-/// No answer waits for what Redis is told: while it takes nothing, everybody is answered as ever.
+/// Checks that no response waits for a Redis write: requests must complete normally while Redis is full.
 pub(super) fn full_redis(evidence: &Evidence, examined: &mut Examined) {
     let nodes: Vec<&Fault> = evidence.faults.iter().filter(|it| it.is_of_nodes()).collect();
     for fault in evidence.faults.iter().filter(|fault| fault.kind == REFUSING) {
@@ -41,13 +41,14 @@ pub(super) fn full_redis(evidence: &Evidence, examined: &mut Examined) {
         for op in evidence.ops.iter().filter(is_its).filter(|op| !is_of_nodes(op)) {
             examined.item();
             if op.class == Class::Info {
-                examined.violation(op.invoked, format!("{}: Redis is not needed", op.told()));
+                examined.violation(op.invoked, format!("{}: should not depend on Redis", op.told()));
             }
         }
     }
 }
 
-/// A connection is opened by the log. A node that is kept from it tries for longer than clients wait.
+/// Whether a connection attempt overlapped a partition of its node. Opening a connection needs the Raft log, and a
+/// partitioned node retries for longer than clients wait.
 fn could_not_open(evidence: &Evidence, op: &Op) -> bool {
     let opens = matches!(op.call, Call::Connect { .. } | Call::Enter { .. });
     let of_node = |fault: &Fault| fault.has(Effect::Parts) && fault.concerns(op.node);
@@ -64,7 +65,8 @@ fn was_silenced(evidence: &Evidence, op: &Op) -> bool {
     })
 }
 
-/// Whether the node's process was not there for some of the time: a container that has ended refuses nothing.
+/// Whether the node's process was down for part of the operation. Connections to a stopped container time out instead
+/// of being refused.
 fn was_gone(evidence: &Evidence, op: &Op) -> bool {
     let mut gone = false;
     for (at, node, life) in &evidence.lives {
@@ -77,7 +79,7 @@ fn was_gone(evidence: &Evidence, op: &Op) -> bool {
         match life {
             Life::Killed | Life::Stopped { .. } | Life::Died { .. } => gone = true,
             Life::Ready if *at < op.invoked => gone = false,
-            // It may be there, but has not begun to listen.
+            // The process may be running but not listening yet.
             Life::Started { .. } | Life::Replaced { .. } | Life::Ready => {}
         }
     }
@@ -115,7 +117,7 @@ mod tests {
             json!({"ev": "return", "t": 25, "op": 1, "class": "info", "code": "503"}),
         ];
         let says = |kind: &str| examined(examine, &[&fault(kind)[..], &unsure].concat()).len();
-        assert_eq!(says("redis-maxmemory"), 0, "a fault of nodes at that time");
+        assert_eq!(says("redis-maxmemory"), 0, "it overlaps a node fault");
         let mut alone = fault("redis-maxmemory");
         alone[0]["lane"] = "redis".into();
         let says = |lines: &[Value]| examined(examine, &[lines, &unsure].concat()).len();
