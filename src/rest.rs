@@ -1,9 +1,9 @@
-//! The REST API: this file is its table of contents.
+//! The REST API. This file lists all routes.
 //!
-//! Every route answers as contract section 1 says, envelope, code and Chinese text included. What
-//! changes a game fact is proposed to the log and answered once it is applied here; everything else
-//! reads this node's replica. An unknown path, or a known one with another method, is a 404 with
-//! `Cannot <METHOD> <path>`. Each handler carries its line of the document at `/api-docs.json`.
+//! Every route responds as section 1 of the contract specifies, including the envelope, the error code and the Chinese
+//! text. A request that changes game state is proposed to the Raft log and answered once it has been applied on this
+//! node; all others read this node's replica. An unknown path or an unsupported method returns 404 with `Cannot
+//! <METHOD> <path>`. Each handler defines its own entry in the OpenAPI document at `/api-docs.json`.
 
 use std::sync::Arc;
 
@@ -61,7 +61,7 @@ pub use rate::RateLimits;
 pub(crate) use sessions::admin;
 pub use starting::starting_router;
 
-/// All routes.
+/// Builds the router with all routes.
 pub fn router(app: Arc<App>) -> Router {
     let (routes, described) = described_routes(&app).split_for_parts();
     routes
@@ -76,7 +76,7 @@ pub fn router(app: Arc<App>) -> Router {
         .with_state(app)
 }
 
-/// The routes and the document of them: each handler carries its own description.
+/// Returns the routes together with their OpenAPI document, built from the handlers' annotations.
 fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
     let reports =
         if app.settings.reports.enabled { reports::routes() } else { OpenApiRouter::default() };
@@ -110,7 +110,8 @@ fn described_routes(app: &App) -> OpenApiRouter<Arc<App>> {
         .merge(reports)
 }
 
-/// Lets routes be asked for in any of their spellings; outermost of all, since a route is chosen by its own.
+/// Accepts alternative spellings of each route's path. Must be the outermost layer, because routing uses the canonical
+/// path.
 pub fn in_any_spelling(service: Router, app: &App) -> Router {
     let described = described_routes(app).into_openapi();
     let routes =
@@ -123,12 +124,12 @@ fn spelled(service: Router, spellings: Spellings) -> Router {
         .fallback(move |request: Request| service.clone().oneshot(spellings.correct(request)))
 }
 
-/// Counts all that is answered behind it, Socket.IO included.
+/// Records metrics for all responses of `service`, including Socket.IO.
 pub fn with_metrics(service: Router, app: &Arc<App>) -> Router {
     service.layer(from_fn_with_state(app.metrics.clone(), crate::metrics::measure))
 }
 
-/// Puts the CORS rules around everything that is served, Socket.IO included.
+/// Applies CORS to all of `service`, including Socket.IO.
 pub fn with_cors(service: Router, settings: &Settings) -> Router {
     let origins: cors::Origins = settings.cors_origins.clone().into();
     service.layer(from_fn_with_state(origins, cors::cors))

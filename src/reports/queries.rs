@@ -1,5 +1,5 @@
-//! What is asked about reports and players, and the plain answers: one trait, kept by the cluster's own
-//! records (`embedded.rs`) and by the database that keeps the players (`postgres.rs`).
+//! Queries for reports and players, and their result types. The trait is implemented by the embedded records
+//! (`embedded.rs`) and by the players' database (`postgres.rs`).
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -14,23 +14,23 @@ use super::rendering::ReportBody;
 use crate::battle::engine::{DISCONNECT, reason_on_wire};
 use crate::records::Answer;
 
-/// How long whoever asks for one report waits for its messages, if the battle has just ended.
+/// How long a request for one report waits for its messages if the battle has just ended.
 pub(crate) const RENDER_PATIENCE: Duration = Duration::from_secs(1);
 pub(crate) const RENDER_POLL: Duration = Duration::from_millis(20);
 
-/// Where reports are read from.
+/// Read access to battle reports.
 pub(crate) trait Reports: Send + Sync {
-    /// Reports, the newest first.
+    /// Returns a page of reports, newest first.
     fn page(&self, offset: u64, limit: usize) -> Answer<'_, Page<Report>>;
 
-    /// One report. Waits a little for the messages of a battle that has just ended.
+    /// Returns one report. Waits briefly for the messages of a battle that has just ended.
     fn find<'a>(&'a self, id: &'a str) -> Answer<'a, Option<Report>>;
 
-    /// A report with what its battle looked like, if there are messages. If it has changed since it was
-    /// found, it is the newer one.
+    /// Returns a report with its messages and final state, if it has any. If the report has changed since it was found,
+    /// returns the newer version.
     fn whole(&self, report: Report) -> Answer<'_, (Report, Option<ReportBody>)>;
 
-    /// A player's reports, the newest first.
+    /// Returns a page of a player's reports, newest first.
     fn page_of<'a>(
         &'a self,
         player: &'a str,
@@ -38,26 +38,26 @@ pub(crate) trait Reports: Send + Sync {
         limit: usize,
     ) -> Answer<'a, Page<PlayerReport>>;
 
-    /// What a player's battles came to, if he has fought any.
+    /// Returns a player's battle statistics, if they have played.
     fn stats<'a>(&'a self, player: &'a str) -> Answer<'a, Option<PlayerStats>>;
 
-    /// Numbers of all ended battles. Days are counted from 1970-01-01; a database has its own date.
+    /// Returns statistics over all ended battles. `today` is in days since 1970-01-01; a database uses its own date.
     fn statistics(&self, today: u32) -> Answer<'_, ReportStatistics>;
 
-    /// Players whose names contain this.
+    /// Returns the players whose name contains `term`.
     fn search<'a>(&'a self, term: &'a str, limit: usize) -> Answer<'a, Vec<FoundPlayer>>;
 }
 
 /// One side of a reported battle.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Side {
-    /// Who.
+    /// The player's ID.
     pub(crate) player: String,
-    /// His name then.
+    /// The player's name at the time of the battle.
     pub(crate) name: String,
 }
 
-/// How a reported battle ended, in the words of contract 6.2.
+/// The end time and duration of a reported battle (contract 6.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct End {
     pub(crate) at: WallTime,
@@ -67,55 +67,56 @@ pub(crate) struct End {
 /// A report without its messages.
 #[derive(Clone, Debug)]
 pub(crate) struct Report {
-    /// Its public id.
+    /// The report's public ID.
     pub(crate) id: String,
-    /// A, then B.
+    /// Seat A, then seat B.
     pub(crate) sides: [Side; 2],
-    /// When the room was made.
+    /// Creation time of the room.
     pub(crate) started: WallTime,
-    /// When the report was made.
+    /// Creation time of the report.
     pub(crate) created: WallTime,
-    /// `None` while it runs.
+    /// `None` while the battle is running.
     pub(crate) end: Option<End>,
-    /// `player_a_wins`, `player_b_wins`, `draw` or `abandoned`; the last also while it runs.
+    /// `player_a_wins`, `player_b_wins`, `draw` or `abandoned`. A running battle also has `abandoned`.
     pub(crate) result: Cow<'static, str>,
-    /// `all_pet_fainted`, `surrender`, `timeout`, the rules' own word, or `disconnect`, which it also is while it runs.
+    /// `all_pet_fainted`, `surrender`, `timeout`, `disconnect` or a reason defined by the rules. A running battle has
+    /// `disconnect`.
     pub(crate) reason: Cow<'static, str>,
     /// 0 for A, 1 for B.
     pub(crate) winner: Option<usize>,
-    /// What else there is to say of it.
+    /// Additional information about the report.
     pub(crate) metadata: Metadata,
 }
 
-/// See [`Report`].
+/// The metadata of a [`Report`].
 #[derive(Clone, Debug)]
 pub(crate) enum Metadata {
-    /// Of a report of ours.
+    /// Metadata of a report in the cluster's records.
     Ours {
         /// The battle's room.
         room: String,
-        /// The reason as players got it, where the `end_reason` column has no such word.
+        /// The end reason that the players received, if the `end_reason` column cannot represent it.
         true_reason: Option<String>,
-        /// Why there are no messages, or not yet.
+        /// The reason why the messages are missing or pending.
         without_messages: Option<String>,
     },
-    /// A JSON value as it is stored.
+    /// JSON as stored in the database.
     Stored(Box<RawValue>),
 }
 
-/// What a report says in place of messages if a studio's own rules ended the battle by failing.
+/// Returns the text that a report has instead of messages if an error in the scripted rules ended the battle.
 pub(crate) fn rules_failed(fault: &str) -> String {
     format!("the rules failed: {fault}")
 }
 
-/// The words that the `end_reason` column of the existing database accepts.
+/// The values that the `end_reason` column of the Node server's database accepts.
 const COLUMN_WORDS: [&str; 4] = ["all_pet_fainted", "surrender", "timeout", DISCONNECT];
 
-/// Why a battle is over: a word of contract 6.2, or the rules' own.
+/// Returns a battle's end reason: a value from contract 6.2, or one defined by the rules.
 pub(crate) fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'static, str> {
     match (reason, &details.reason) {
         (EndReason::Rules, Some(word)) => word.replace('\0', "\u{fffd}").into(),
-        // Below behaviour level 7 the rules' word was not kept.
+        // Below feature level 7, the rules' reason was not stored.
         (EndReason::AllPetFainted | EndReason::Rules, _) => "all_pet_fainted".into(),
         (EndReason::Surrender, _) if details.disconnected => DISCONNECT.into(),
         (EndReason::Surrender, _) => "surrender".into(),
@@ -124,17 +125,18 @@ pub(crate) fn end_reason(reason: EndReason, details: &ReportDetails) -> Cow<'sta
 }
 
 impl Report {
-    /// The nearest word to its reason that the `end_reason` column accepts.
+    /// Returns the closest value to the end reason that the `end_reason` column accepts.
     pub(crate) fn reason_in_column(&self) -> &'static str {
         COLUMN_WORDS.into_iter().find(|word| *word == self.reason).unwrap_or(COLUMN_WORDS[0])
     }
 
-    /// The reason of a database row: the rules' own word if the column only has the nearest one.
+    /// Returns the end reason of a database row, preferring the rules' own reason if the column holds only the fallback
+    /// value.
     pub(crate) fn reason_from_column(column: String, beside: Option<String>) -> String {
         beside.filter(|_| column == COLUMN_WORDS[0]).unwrap_or(column)
     }
 
-    /// The report of a row in the cluster's records.
+    /// Builds a report from a row in the cluster's records.
     pub(crate) fn of(row: &ReportRow, details: &ReportDetails) -> Self {
         let (result, reason, winner) = match row.end.map(|end| end.result) {
             Some(ReportResult::Played(outcome)) => (
@@ -189,25 +191,25 @@ impl Report {
     }
 }
 
-/// A report as one of its players sees it.
+/// A report from the point of view of one of its players.
 #[derive(Clone, Debug)]
 pub(crate) struct PlayerReport {
     /// The report.
     pub(crate) report: Report,
-    /// Which side he was: 0 for A, 1 for B.
+    /// The player's side: 0 for A, 1 for B.
     pub(crate) own: usize,
 }
 
-/// Some of many.
+/// One page of results.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Page<T> {
-    /// In order.
+    /// The rows of this page, in order.
     pub(crate) rows: Vec<T>,
-    /// Of how many.
+    /// Total number of rows on all pages.
     pub(crate) total: u64,
 }
 
-/// A player who was found, with what his battles came to.
+/// A player search result, with the player's battle statistics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FoundPlayer {
     pub(crate) id: String,

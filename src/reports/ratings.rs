@@ -1,11 +1,11 @@
-//! Players' ratings, asked wherever they are known.
+//! Queries for player ratings, from the replicated records or the database.
 //!
-//! The log decides what a battle changes (`serverv2-machine`, `ratings.rs`), and each node's replica knows the rating of
-//! everybody who has played here. Where a database keeps the players, it may know others, who have played elsewhere: then
-//! leaderboards, places and numbers are asked of its table, with what the log knows better laid over it, and
-//! `ratings/keeper.rs` writes there what has changed.
+//! The state machine computes rating changes (`serverv2-machine`, `ratings.rs`), so each node's replica has the rating
+//! of every player who has played on this cluster. A database may also hold players who have played elsewhere. With a
+//! database, leaderboards, ranks and statistics therefore come from its table, overlaid with the cluster's newer
+//! values, and `ratings/writer.rs` writes the changes to it.
 //!
-//! Below behaviour level 5 nobody has a rating.
+//! There are no ratings below feature level 5.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,27 +23,27 @@ use crate::records::RecordsError;
 
 pub(super) mod keeper;
 
-/// How long the leader may take to say what there is. From then on this node's own word counts.
+/// Timeout for a linearizable read, after which the local replica is used.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// How long somebody who wants to play waits for the database's word on his rating.
+/// How long a player who is joining the queue waits for their rating from the database.
 const KNOWN_PATIENCE: Duration = Duration::from_secs(2);
-/// Ratings that are laid over the table; further ones are seen there once they are written.
+/// Maximum number of ratings overlaid on the table. Further ones become visible once they are written.
 const LAID_OVER_MAX: usize = 5 * RATINGS_KEPT_MAX;
-/// Ratings that are looked at for the numbers of all.
+/// Number of ratings sampled for the statistics.
 const SAMPLE: u64 = 1_000;
-/// Of these, how many are read at once: meanwhile no entry is applied.
+/// Number of sampled ratings read at a time. Applying entries is blocked during a read.
 const PIECE: u64 = 50;
 
-/// A player's rating by one rule set.
+/// A player's rating and rank in one rule set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Rated {
     pub(crate) rule_set: RuleSetId,
     pub(crate) rating: Rating,
-    /// 1, and one more for each player with a higher rating.
+    /// One plus the number of players with a higher rating.
     pub(crate) rank: u64,
 }
 
-/// A line of a leaderboard.
+/// A row of a leaderboard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Placed {
     pub(crate) player: String,
@@ -51,18 +51,18 @@ pub(crate) struct Placed {
     pub(crate) rating: Rating,
 }
 
-/// Numbers of all ratings by one rule set; all 0 where there is none.
+/// Statistics over all ratings of one rule set. All zero if there are none.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct RatingStatistics {
     pub(crate) players: u64,
     pub(crate) average: f64,
     pub(crate) highest: u32,
     pub(crate) lowest: u32,
-    /// Battles of all players: each counts for both.
+    /// Sum of all players' games, so each battle counts twice.
     pub(crate) games: u64,
 }
 
-/// See the module's text.
+/// Read access to player ratings.
 pub(crate) struct Ratings {
     cluster: Cluster,
     database: Option<Arc<PostgresReports>>,
@@ -73,7 +73,8 @@ impl Ratings {
         Self { cluster, database }
     }
 
-    /// All ratings of a player, the best first. While the database is away, places are those among who has played here.
+    /// Returns all of a player's ratings, highest first. While the database is down, ranks consider only players who
+    /// have played on this cluster.
     pub(crate) async fn of_player(&self, player: PlayerId) -> Result<Vec<Rated>, RecordsError> {
         let known = self.read(|_, records| {
             let view = RatingsView::of(records);
@@ -100,7 +101,7 @@ impl Ratings {
         }
     }
 
-    /// Some places of a leaderboard: rating, then games played, both falling.
+    /// Returns a page of a leaderboard, ordered by rating and then by games played, both descending.
     pub(crate) async fn board(
         &self,
         rule_set: &RuleSetId,
@@ -123,8 +124,8 @@ impl Ratings {
         Ok(page.await.unwrap_or(nobody))
     }
 
-    /// Numbers of all ratings by a rule set. Without a database, of more than [`SAMPLE`] players the average and the games
-    /// are reckoned from that many.
+    /// Returns statistics over all ratings of a rule set. Without a database and with more than [`SAMPLE`] players, the
+    /// average and the number of games are estimated from a sample of that size.
     pub(crate) async fn statistics(
         &self,
         rule_set: &RuleSetId,
@@ -161,7 +162,7 @@ impl Ratings {
         }
     }
 
-    /// The last battles that changed a player's rating here, the newest first.
+    /// Returns the latest battles on this cluster that changed a player's rating, newest first.
     pub(crate) async fn games(
         &self,
         player: PlayerId,
@@ -173,8 +174,9 @@ impl Ratings {
         self.read(games).await.unwrap_or_default()
     }
 
-    /// What the database knows of the rating of somebody who has none here, for
-    /// [`JoinLine::known`](serverv2_machine::JoinLine::known). `None` also where it doesn't say so soon.
+    /// Returns the database's rating for a player who has none in the cluster, for
+    /// [`JoinLine::known`](serverv2_machine::JoinLine::known). Also returns `None` if the database does not respond in
+    /// time.
     pub(crate) async fn known(&self, player: PlayerId, rule_set: &RuleSetId) -> Option<Rating> {
         let database = self.database.as_ref().filter(|database| !database.is_away())?;
         let needed = self.cluster.read(|machine, records| {
@@ -183,7 +185,7 @@ impl Ratings {
         if !needed.value {
             return None;
         }
-        // Why it doesn't say is in the log already.
+        // A failure has already been logged.
         database.rating_of(player, rule_set, KNOWN_PATIENCE).await.ok().flatten()
     }
 
@@ -191,14 +193,14 @@ impl Ratings {
         if self.database.is_some() { LAID_OVER_MAX } else { 0 }
     }
 
-    /// What the table lacks of this rule set.
+    /// Returns this rule set's ratings that have not been written to the table yet.
     async fn newer(&self, rule_set: &RuleSetId) -> Option<Newer> {
         let unkept = self.read(|_, records| RatingsView::of(records).unkept(LAID_OVER_MAX)).await?;
         Some(newer(&unkept, rule_set))
     }
 
-    /// Reads with all that was acknowledged anywhere before: a battle may have ended through another node. `None`: nobody
-    /// has a rating yet.
+    /// Reads linearizably, because a battle may have just ended on another node, and falls back to the local replica.
+    /// Returns `None` if the cluster does not rate battles yet.
     async fn read<T>(&self, read: impl Fn(&Machine, &dyn Records) -> T) -> Option<T> {
         let read = |machine: &Machine, records: &dyn Records| {
             is_rated(machine).then(|| read(machine, records))
@@ -210,7 +212,8 @@ impl Ratings {
     }
 }
 
-/// Where the pieces of a leaderboard begin that stand for the whole: all of it, or so many that are evenly spread.
+/// Returns the leaderboard offsets of the chunks to sample. They cover the whole leaderboard if it is small, and are
+/// evenly spaced otherwise.
 fn pieces(players: u64) -> impl Iterator<Item = u64> {
     let count = players.min(SAMPLE).div_ceil(PIECE);
     (0..count).map(move |piece| match players <= SAMPLE {
@@ -224,7 +227,8 @@ fn newer(unkept: &[(PlayerId, RuleSetId, Rating)], rule_set: &RuleSetId) -> Newe
     of_set.map(|(player, _, rating)| (*player, rating.clone())).collect()
 }
 
-/// Whether the cluster rates battles: it can say so to a database from the same behaviour level on.
+/// Returns whether the cluster rates battles. Ratings start at the same feature level as the command that records their
+/// write to the database.
 fn is_rated(machine: &Machine) -> bool {
     let keep = Command::from(KeepRatings { kept: Vec::new(), found: Vec::new() });
     machine.level() >= keep.since_level()

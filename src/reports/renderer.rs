@@ -1,14 +1,13 @@
-//! The thread that renders ended battles, at low priority, one after the other: from their recording, or by a replay.
+//! The low-priority thread that renders ended battles one at a time, from their recording or by replaying them.
 //!
-//! A battle's home renders it. Where the home is gone, or doesn't get round to it within
-//! [`HOME_PATIENCE_MS`], the leader does; both at a time do no harm, since the first answer counts. A few
-//! reports are on their way into the log at a time, and of large ones only one, so that they never crowd
-//! out turns. What fails is stored as having failed, and not tried again.
+//! A battle's coordinator renders it. If the coordinator is dead or has not done so within [`HOME_PATIENCE_MS`], the
+//! leader does. Both may render it, because only the first result is stored. Only a few reports are proposed at a time,
+//! and only one if it is large, so that they do not delay turns. A failure is stored as such and not retried.
 //!
-//! Where a database keeps the players, whoever has rendered a battle writes its report there, and then has
-//! the log forget it. Both may happen twice: the database counts a battle once. What the database doesn't
-//! take stays in the log, and is tried again, while all others have their turns. While it is away nothing is
-//! rendered, and it is asked now and then whether it is back.
+//! If players are stored in a database, the node that rendered a battle writes the report there and then removes it
+//! from the state machine. Both steps may happen twice; the database counts a battle only once. A report that the
+//! database rejects stays in the state machine and is retried without blocking the others. While the database is down,
+//! nothing is rendered and it is pinged periodically.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -31,18 +30,18 @@ use crate::battle::engines::Engines;
 use crate::battle::recording::Recordings;
 use crate::records::RecordsError;
 
-/// How much rendering stands back behind all else, in steps of `nice`.
+/// The `nice` value of the renderer thread.
 const NICENESS: i32 = 10;
-/// How often somebody looks whether something was left over.
+/// Interval between scans for pending reports.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
-/// How often the database is asked whether it is there.
+/// Interval between pings of the database.
 const ASK_AGAIN: Duration = Duration::from_secs(2);
-/// How many are looked at then.
+/// Maximum number of pending reports per scan.
 const LOOK_MAX: usize = 128;
-/// How long a home may take, log time, milliseconds.
+/// Time that the coordinator has to render a battle, in milliseconds of log time.
 const HOME_PATIENCE_MS: u64 = 30_000;
 
-/// How long a report that the database has refused is not offered again, and how many of them are known.
+/// Delay before retrying a report that the database rejected, and the maximum number of such reports tracked.
 const OFFER_AGAIN: Duration = Duration::from_secs(30);
 const REFUSED_MAX: usize = 1_024;
 
@@ -54,16 +53,17 @@ struct Renderer {
     recordings: Arc<Recordings>,
     counters: Arc<ReportCounters>,
     database: Option<Arc<PostgresReports>>,
-    /// When the database is asked again whether it is there.
+    /// Time of the next database ping.
     ask_again: Instant,
-    /// Number of the first report to look at next time.
+    /// Number of the report at which the next scan starts.
     from: u64,
-    /// What the database has refused, and when it is offered again.
+    /// Reports that the database rejected, with the time of their next attempt.
     refused: HashMap<RoomId, Instant>,
     storing: Storing,
 }
 
-/// Starts it; it proposes through the runtime it is started in, and ends when nobody can order any more.
+/// Starts the renderer thread. It proposes through the current tokio runtime, and exits when all senders of its queue
+/// have been dropped.
 pub(super) fn start(
     cluster: &Cluster,
     engines: &Engines,
@@ -95,11 +95,11 @@ pub(super) fn start(
 impl Renderer {
     fn run(mut self) {
         if let Err(error) = rustix::process::setpriority_process(None, NICENESS) {
-            debug!(%error, "reports are rendered at normal priority");
+            debug!(%error, "failed to lower the priority of the report renderer");
         }
         let mut looked = Instant::now();
         loop {
-            // However many orders come, what was left over has its turn.
+            // The periodic scan runs even if requests keep arriving.
             let until_look = LOOK_AGAIN.saturating_sub(looked.elapsed());
             let order = if until_look.is_zero() {
                 Err(RecvTimeoutError::Timeout)
@@ -107,7 +107,7 @@ impl Renderer {
                 self.orders.recv_timeout(until_look)
             };
             let done = match order {
-                // It is found by looking once the database is back.
+                // A scan will find it once the database is back.
                 Ok(_) if self.database.as_ref().is_some_and(|it| it.is_away()) => Ok(()),
                 Ok(room) => self.settle(room),
                 Err(RecvTimeoutError::Timeout) => {
@@ -123,7 +123,7 @@ impl Renderer {
         }
     }
 
-    /// Renders what nobody was told of, or nobody did.
+    /// Renders pending reports that were never queued or that their coordinator has not rendered.
     fn left_over(&mut self) -> Result<(), Stopped> {
         if !self.database_answers() {
             return Ok(());
@@ -141,7 +141,7 @@ impl Renderer {
                 pending.home == me || leads && (late || !live(pending.home))
             };
             let found = view.pending_from(from, LOOK_MAX);
-            // After the last ones it begins anew: those that can't be stored keep no others back.
+            // Wrap around after the last one, so that reports that cannot be stored do not block the others.
             let last = found.last().filter(|_| found.len() == LOOK_MAX);
             let next = last.map_or(0, |(number, _)| number.saturating_add(1));
             let found = found.into_iter().map(|(_, pending)| pending);
@@ -158,19 +158,19 @@ impl Renderer {
         Ok(())
     }
 
-    /// Whether there is no database to wait for. Asks it at intervals, so that everybody can see whether
-    /// it is there.
+    /// Returns whether the database is reachable or there is none. Pings it periodically, which keeps its reported
+    /// status current.
     fn database_answers(&mut self) -> bool {
         let Some(database) = &self.database else { return true };
         if self.ask_again <= Instant::now() {
-            // Told by `is_away`.
+            // The result is read through `is_away`.
             let _ = self.runtime.block_on(database.ping());
             self.ask_again = Instant::now() + ASK_AGAIN;
         }
         !database.is_away()
     }
 
-    /// Renders a report if it still waits, and stores what came of it.
+    /// Renders a report if it is still pending, and stores the result.
     fn settle(&mut self, room: RoomId) -> Result<(), Stopped> {
         #[cfg(feature = "failpoints")]
         fail::fail_point!("reports");
@@ -191,11 +191,11 @@ impl Renderer {
             let recorded = self.recordings.take(room, pending.digest);
             match render(&self.engines, &battle, pending.digest, recorded) {
                 Ok(bytes) => {
-                    debug!(room.id = %room, bytes = bytes.len(), "a battle is rendered");
+                    debug!(room.id = %room, bytes = bytes.len(), "rendered a battle");
                     Ok(bytes)
                 }
                 Err(error) => {
-                    warn!(room.id = %room, %error, "a battle can't be rendered: its report stays without messages");
+                    warn!(room.id = %room, %error, "failed to render a battle; its report will have no messages");
                     Err(error.why())
                 }
             }
@@ -209,7 +209,7 @@ impl Renderer {
         }
     }
 
-    /// Writes a report in the database, and has the log forget it.
+    /// Writes a report to the database and then removes it from the state machine.
     fn write(
         &mut self,
         database: &PostgresReports,
@@ -223,7 +223,7 @@ impl Renderer {
             (Some(Err(why)), _) | (None, ReportMessages::Missing(why)) => Err(why),
             (None, _) => Ok(None),
         };
-        // Somebody else may have written it so long ago that it is deleted, and this node be behind.
+        // This node may be lagging, and another may have written the report so long ago that it has since been deleted.
         let waits = self
             .cluster
             .read_linearizable(|_, records| ReportsView::of(records).pending_of(room).is_some());
@@ -239,9 +239,9 @@ impl Renderer {
         let written = match self.runtime.block_on(closing) {
             Ok(written) => written,
             Err(error) => {
-                debug!(room.id = %room, %error, "a report could not be written yet");
+                debug!(room.id = %room, %error, "failed to write a report; will retry");
                 if error == RecordsError::Failed {
-                    // Why is in the log. Too many: they are offered again sooner.
+                    // The cause has been logged. Clearing a full map only makes the retries happen sooner.
                     if self.refused.len() >= REFUSED_MAX {
                         self.refused.clear();
                     }
@@ -257,7 +257,7 @@ impl Renderer {
             match body {
                 Ok(Some(_)) => self.counters.stored(),
                 Err(why) if failed => self.counters.missing(why),
-                // Nothing was to be rendered; what was missing before was counted when it ended.
+                // There was nothing to render. Messages that were already missing were counted when the battle ended.
                 Ok(None) | Err(_) => {}
             }
         }

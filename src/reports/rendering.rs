@@ -1,7 +1,8 @@
-//! One battle as an observer sees it, and how that is stored: compressed, behind its format.
+//! Renders a battle from an observer's view, and encodes the result for storage: a format byte followed by compressed
+//! data.
 //!
-//! A replay is a function of set-up and inputs, like any replica. It counts only if it comes to the
-//! digest that the log recorded: then its messages are those that the players were sent.
+//! Like any replica, a replay depends only on the setup and the inputs. It is valid only if it produces the digest
+//! recorded in the Raft log, which proves that its messages are those that the players received.
 
 use std::io::{Read, Write};
 use std::sync::Arc;
@@ -18,48 +19,48 @@ use crate::battle::engines::Engines;
 use crate::battle::recording::{Recorder, Recording};
 use crate::battle::replica::Replica;
 
-/// Names the format: the length of the messages, then messages and final state, deflated.
+/// Format version. It is followed by the length of the messages, then the deflated messages and final state.
 const FORMAT: u8 = 1;
 const HEAD_BYTES: usize = 5;
-/// Bytes of one battle's messages and final state as JSON; more are not stored.
+/// Maximum size of a battle's messages and final state as JSON. Larger ones are not stored.
 const TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Battles that are played at once for somebody who watches.
+/// Maximum number of concurrent replays for watching a battle.
 const WATCHED_MAX: usize = 2;
 
-/// Why a battle can't be played once more.
+/// Error in replaying a battle.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RenderError {
     #[error("this node has not loaded {0}")]
     NoEngine(String),
-    #[error("it can't be set up: {0}")]
+    #[error("the battle cannot be set up: {0}")]
     Setup(String),
     #[error("an input is missing")]
     Gap,
     #[error("the engine failed")]
     Panic,
-    #[error("it came to other messages than the first time")]
+    #[error("the replay produced different messages than the original battle")]
     OtherMessages,
-    #[error("it has too many messages")]
+    #[error("the battle has too many messages")]
     TooLarge,
 }
 
 impl RenderError {
-    /// What its report says.
+    /// Returns the reason to store in the report.
     pub(super) fn why(&self) -> WhyMissing {
         if *self == Self::TooLarge { WhyMissing::TooLarge } else { WhyMissing::ReplayFailed }
     }
 }
 
-/// What a report's reader gets of its battle.
+/// The messages and final state of a reported battle.
 #[derive(Debug)]
 pub(crate) struct ReportBody {
-    /// All messages, a JSON array.
+    /// All messages, as a JSON array.
     pub(crate) messages: Box<RawValue>,
-    /// The state at the end, a JSON object.
+    /// The final state, as a JSON object.
     pub(crate) final_state: Box<RawValue>,
 }
 
-/// What a battle is replayed from.
+/// The data needed to replay a battle.
 pub(crate) struct Played {
     pub(crate) room: RoomId,
     pub(crate) setup: Arc<BattleSetup>,
@@ -67,7 +68,7 @@ pub(crate) struct Played {
     pub(crate) inputs: Vec<NumberedInput>,
 }
 
-/// Packs a battle's recording; without one the battle is replayed. A panic of the engine is an error like any other.
+/// Encodes a battle's recording, replaying the battle if there is none. An engine panic is returned as an error.
 pub(super) fn render(
     engines: &Engines,
     battle: &Played,
@@ -89,7 +90,7 @@ pub(super) fn render(
     pack(&messages, &state).filter(|it| it.len() <= REPORT_BYTES_MAX).ok_or(RenderError::TooLarge)
 }
 
-/// Replays a battle and records its messages from this number on. Also gives their digest, if the battle has ended.
+/// Replays a battle and records its messages from number `from` on. Also returns their digest if the battle has ended.
 fn play(
     engines: &Engines,
     Played { room, setup, rule_set, inputs }: &Played,
@@ -107,8 +108,8 @@ fn play(
     Ok((replica.end().map(|(_, digest)| digest), recording))
 }
 
-/// What a battle looks like as far as it is, with nothing hidden; the messages from this number on. Few are played at
-/// a time, beside the threads that serve players.
+/// Returns a battle's current state with nothing hidden, and its messages from number `from` on. Only a few replays run
+/// at a time, off the threads that serve players.
 pub(crate) async fn watch(
     engines: &Engines,
     battle: Played,
@@ -137,7 +138,7 @@ fn pack(messages: &[u8], state: &[u8]) -> Option<Vec<u8>> {
     encoder.finish().ok()
 }
 
-/// What [`render`] made; `None`: it wasn't made by this version or any before it.
+/// Decodes the output of [`render`]. Returns `None` unless this version or an earlier one produced it.
 pub(super) fn unpack(packed: &[u8]) -> Option<ReportBody> {
     let (head, deflated) = packed.split_at_checked(HEAD_BYTES)?;
     let (FORMAT, length) = (head[0], u32::from_be_bytes(head[1..].try_into().ok()?) as usize)
@@ -243,7 +244,7 @@ mod tests {
         let packed = pack(b"[1,2]", b"{}").unwrap();
         assert!(unpack(&packed).is_some());
         for end in 0..packed.len() {
-            assert!(unpack(&packed[..end]).is_none(), "cut at {end}");
+            assert!(unpack(&packed[..end]).is_none(), "truncated at {end}");
         }
         for at in 0..HEAD_BYTES {
             let mut bytes = packed.clone();

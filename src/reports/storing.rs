@@ -1,4 +1,5 @@
-//! Reports on their way into the log: a few at a time, so that the next battle is rendered meanwhile.
+//! Proposes rendered reports to the Raft log. A few can be in flight at once, so that the next battle can be rendered
+//! meanwhile.
 
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -13,15 +14,15 @@ use tracing::debug;
 
 use super::ReportCounters;
 
-/// Bytes that are on their way together; a larger report goes alone.
+/// Maximum number of bytes in flight. A larger report is proposed alone.
 const BYTES_MAX: usize = 64 * 1024;
-/// Each report counts for at least so much, which bounds their number.
+/// Minimum size charged for a report, which limits the number in flight.
 const BYTES_LEAST: usize = 16 * 1024;
 
-/// The node is being stopped.
+/// Error returned when the node is stopping.
 pub(super) struct Stopped;
 
-/// See the module's text.
+/// Proposes rendered reports, with a limit on the bytes in flight.
 pub(super) struct Storing {
     cluster: Cluster,
     runtime: Handle,
@@ -38,12 +39,12 @@ impl Storing {
         Self { cluster, runtime, counters, room, under_way, stopped }
     }
 
-    /// Whether the report of this room needs nothing more, unless it is refused.
+    /// Returns whether this room's report is being proposed.
     pub(super) fn is_under_way(&self, room: RoomId) -> bool {
         self.under_way.lock().contains(&room)
     }
 
-    /// Has a report stored. Waits until there is room for it, and not for the log.
+    /// Proposes a report in the background. Blocks until there is capacity for it, but not until it is committed.
     pub(super) fn begin(
         &self,
         room: RoomId,
@@ -57,7 +58,7 @@ impl Storing {
             Rendered::Messages(bytes) => bytes.0.len().clamp(BYTES_LEAST, BYTES_MAX),
             _ => BYTES_LEAST,
         };
-        let bytes = u32::try_from(bytes).expect("no more than fits");
+        let bytes = u32::try_from(bytes).expect("the size is clamped to BYTES_MAX");
         let fits = self.runtime.block_on(Arc::clone(&self.room).acquire_many_owned(bytes));
         if self.stopped.load(Ordering::Acquire) {
             return Err(Stopped);
@@ -80,23 +81,23 @@ impl Storing {
         Ok(())
     }
 
-    /// Says in the log what came of a report, and waits until it has been taken or not.
+    /// Proposes a report's result and blocks until it is accepted or fails.
     pub(super) fn finish(&self, room: RoomId, rendered: Rendered) -> Result<bool, Stopped> {
         self.runtime.block_on(store(&self.cluster, room, rendered))
     }
 }
 
-/// Gives whether it was taken.
+/// Proposes a report and returns whether it was accepted.
 async fn store(cluster: &Cluster, room: RoomId, rendered: Rendered) -> Result<bool, Stopped> {
     let store = Command::StoreReport(StoreReport { room, rendered });
     match cluster.submit(cluster.next_request(), store, None).await {
         Ok(answer) => match answer.outcome {
             Ok(_) => return Ok(true),
-            Err(refused) => debug!(room.id = %room, %refused, "a report was not stored"),
+            Err(refused) => debug!(room.id = %room, %refused, "a rendered report was rejected"),
         },
         Err(ProposeError::Stopped) => return Err(Stopped),
-        // It waits still, and will be found by looking.
-        Err(error) => debug!(room.id = %room, %error, "a report could not be stored yet"),
+        // The report is still pending, so a later scan will find it.
+        Err(error) => debug!(room.id = %room, %error, "failed to store a report; will retry"),
     }
     Ok(false)
 }

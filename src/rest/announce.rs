@@ -1,4 +1,5 @@
-//! `/api/v1/cluster`: what admins tell the sockets of all nodes, and how many there are. Additions of ours.
+//! `/api/v1/cluster`: admin routes to broadcast to, disconnect and count the sockets of all nodes. The Node server does
+//! not have these routes.
 
 use std::sync::Arc;
 
@@ -17,10 +18,10 @@ use super::{answers, body};
 use crate::announce::{Announcement, DATA_BYTES_MAX, Heard, NotSent, To};
 use crate::battle::schema::NanoIdText;
 
-/// The whole body of an announcement, bytes.
+/// Maximum size of a request body, in bytes.
 const FORM_BYTES_MAX: usize = DATA_BYTES_MAX;
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default()
         .routes(routes!(announce))
@@ -28,26 +29,26 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(sockets))
 }
 
-/// An event, and who gets it.
+/// An event and its recipients.
 #[derive(Deserialize, ToSchema)]
 struct AnnounceForm {
     to: To,
     /// One of `ANNOUNCE_EVENTS`.
     event: String,
-    /// Its one argument; null if it is missing.
+    /// The event's single argument. Defaults to null.
     #[serde(default)]
     #[schema(value_type = Option<Object>, required = false)]
     data: serde_json::Value,
 }
 
-/// How many nodes have heard.
+/// The number of nodes that received the request.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Heard)]
 struct Reached {
-    /// Nodes that have heard, this one among them.
+    /// Number of nodes that received it, including this one.
     nodes_reached: usize,
-    /// Nodes that count.
+    /// Number of nodes that were expected to receive it.
     nodes: usize,
 }
 
@@ -65,21 +66,20 @@ impl Reached {
 
 /// Announce an event to players.
 ///
-/// For admins. Emits a Socket.IO event to everybody, to all sockets of a player or to the two players of a room, whichever
-/// node they are connected to. An announcement that is lost on its way to a node is not sent again.
+/// Admins only. Emits a Socket.IO event to all sockets, to all sockets of one player, or to the two players in a room,
+/// on whichever node they are connected. An announcement that does not reach a node is not sent again.
 #[utoipa::path(
     post, path = "/api/v1/cluster/announce", operation_id = "announce", tag = "Operation",
     request_body = AnnounceForm,
     responses(
-        (status = 200, description = "Emitted, by as many nodes as the answer says.", body = Success<Reached>),
+        (status = 200, description = "The event was emitted. The response reports how many nodes were reached.", body = Success<Reached>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "`VALIDATION_ERROR`: a field is missing or wrong. `MALFORMED_BODY`: the body can't be read."
+            description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed."
         ),
         (
             status = 403, body = ErrorBody<'static>,
-            description = "`ADMIN_REQUIRED`: the caller is no admin. \
-                `EVENT_NOT_ALLOWED`: the event is not among `ANNOUNCE_EVENTS`."
+            description = "`ADMIN_REQUIRED`: the caller is not an admin. `EVENT_NOT_ALLOWED`: the event is not in `ANNOUNCE_EVENTS`."
         ),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
         answers::NoToken, answers::BodyRefused, answers::Unsure,
@@ -109,18 +109,18 @@ struct DisconnectForm {
 
 /// Disconnect a player.
 ///
-/// For admins. All sockets of the player are told to leave, whichever node they are connected to, and their clients don't
-/// reconnect by themselves. The player's tokens stay valid.
+/// Admins only. Disconnects all of the player's sockets on every node, and their clients do not reconnect
+/// automatically. The player's tokens stay valid.
 #[utoipa::path(
     post, path = "/api/v1/cluster/disconnect", operation_id = "disconnect_player", tag = "Operation",
     request_body = DisconnectForm,
     responses(
-        (status = 200, description = "Disconnected, by as many nodes as the answer says.", body = Success<Reached>),
+        (status = 200, description = "The player was disconnected. The response reports how many nodes were reached.", body = Success<Reached>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "`VALIDATION_ERROR`: a field is missing or wrong. `MALFORMED_BODY`: the body can't be read."
+            description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed."
         ),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
         answers::NoToken, answers::BodyRefused, answers::Unsure,
     ),
@@ -136,14 +136,14 @@ async fn disconnect(
     Reached::answer("已断开该玩家的连接", app.announcer.disconnect(player_id).await)
 }
 
-/// Sockets of the whole cluster.
+/// Socket counts of the whole cluster.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = SocketCounts)]
 struct Counted {
-    /// Sockets of all nodes that have answered.
+    /// Total number of sockets on the nodes that responded.
     total: usize,
-    /// Whether all nodes have answered.
+    /// Whether all nodes responded.
     complete: bool,
     nodes: Vec<NodeSockets>,
 }
@@ -152,19 +152,19 @@ struct Counted {
 #[serde(rename_all = "camelCase")]
 struct NodeSockets {
     node_id: u64,
-    /// Null if the node has not answered in time.
+    /// Null if the node did not respond in time.
     #[schema(required = true)]
     sockets: Option<usize>,
 }
 
 /// Count the open sockets of each node.
 ///
-/// For admins.
+/// Admins only.
 #[utoipa::path(
     get, path = "/api/v1/cluster/sockets", operation_id = "count_sockets", tag = "Operation",
     responses(
-        (status = 200, description = "The counts, by node and in all.", body = Success<Counted>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
+        (status = 200, description = "The socket counts, per node and in total.", body = Success<Counted>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
         answers::NoToken, answers::Unsure,
     ),

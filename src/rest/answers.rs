@@ -1,4 +1,4 @@
-//! Answers and parameters that many routes have in common, for the document.
+//! Responses and parameters that many routes share in the OpenAPI document.
 
 use utoipa::openapi::schema::{Object, ObjectBuilder, Type};
 use utoipa::{IntoParams, IntoResponses};
@@ -6,49 +6,50 @@ use utoipa::{IntoParams, IntoResponses};
 use super::error::ErrorBody;
 use super::rate::TooMany;
 
-/// `KEY_REUSED`: this `Idempotency-Key` belongs to another request. Take a new one.
+/// `KEY_REUSED`: this `Idempotency-Key` was used for a different request. Use a new one.
 #[derive(IntoResponses)]
 #[response(status = 422)]
 #[expect(dead_code, reason = "describes `idempotency::reused`")]
 pub(super) struct Reused(ErrorBody<'static>);
 
-/// A body can't be read, whatever is in it.
+/// Errors in reading a body, regardless of its content.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `body::fields`")]
 pub(super) enum BodyRefused {
     /// `BODY_TIMEOUT`: the body did not arrive within 30 seconds.
     #[response(status = 408)]
     Late(ErrorBody<'static>),
-    /// `PAYLOAD_TOO_LARGE`: the body is larger than the server takes (10 MiB by default).
+    /// `PAYLOAD_TOO_LARGE`: the body exceeds the size limit (10 MiB by default).
     #[response(status = 413)]
     TooLarge(ErrorBody<'static>),
-    /// `UNSUPPORTED_ENCODING`: the body is compressed, and not with gzip, deflate or br. `UNSUPPORTED_CHARSET`: its
-    /// character set is unknown.
+    /// `UNSUPPORTED_ENCODING`: the body is compressed with something other than gzip, deflate or br.
+    /// `UNSUPPORTED_CHARSET`: its character set is unknown.
     #[response(status = 415)]
     Unknown(ErrorBody<'static>),
 }
 
-/// `RATE_LIMIT_EXCEEDED`: too many requests from this address in a minute. `retryAfter` says when the next one is let in.
+/// `RATE_LIMIT_EXCEEDED`: too many requests from this IP address in one minute. `retryAfter` is the time until the next
+/// one is accepted.
 #[derive(IntoResponses)]
 #[response(status = 429)]
 #[expect(dead_code, reason = "describes `rate::limit`")]
 pub(super) struct Limited(TooMany);
 
-/// `CLUSTER_UNAVAILABLE`: no majority of the nodes answers. `DATABASE_UNAVAILABLE`: the players' database doesn't. The
-/// request may have taken effect all the same; where the route takes an `Idempotency-Key`, a retry with the same one is
-/// harmless.
+/// `CLUSTER_UNAVAILABLE`: no majority of the nodes is reachable. `DATABASE_UNAVAILABLE`: the player database is
+/// unreachable. The request may still have taken effect. If the route accepts an `Idempotency-Key`, a retry with the
+/// same key is safe.
 #[derive(IntoResponses)]
-#[response(status = 503, headers(("Retry-After" = u32, description = "Seconds until a retry makes sense.")))]
+#[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
 #[expect(dead_code, reason = "describes `ApiError::unavailable`")]
 pub(super) struct Unsure(ErrorBody<'static>);
 
-/// `CLUSTER_UNAVAILABLE`: the node is starting. Try again, or ask another one.
+/// `CLUSTER_UNAVAILABLE`: the node is starting. Retry, or use another node.
 #[derive(IntoResponses)]
-#[response(status = 503, headers(("Retry-After" = u32, description = "Seconds until a retry makes sense.")))]
-#[expect(dead_code, reason = "describes what a starting node answers")]
+#[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
+#[expect(dead_code, reason = "describes the response of a starting node")]
 pub(super) struct Starting(ErrorBody<'static>);
 
-/// `TOKEN_MISSING`: the request has no access token. `TOKEN_INVALID`: it is expired, revoked or not genuine.
+/// `TOKEN_MISSING`: the request has no access token. `TOKEN_INVALID`: the token is expired, revoked or not authentic.
 #[derive(IntoResponses)]
 #[response(status = 401)]
 #[expect(dead_code, reason = "describes `guard::token`")]
@@ -58,45 +59,45 @@ pub(super) struct NoToken(ErrorBody<'static>);
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `guard::smart`")]
 pub(super) enum NotThePlayer {
-    /// `TOKEN_REQUIRED_FOR_REGISTERED_USER`: this player needs an access token. `TOKEN_INVALID`: the one that came is
-    /// expired, revoked or not genuine.
+    /// `TOKEN_REQUIRED_FOR_REGISTERED_USER`: this player needs an access token. `TOKEN_INVALID`: the token is expired,
+    /// revoked or not authentic.
     #[response(status = 401)]
     NoToken(ErrorBody<'static>),
-    /// `PLAYER_ID_TOKEN_MISMATCH`: the token is another player's.
+    /// `PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player.
     #[response(status = 403)]
     SomebodyElse(ErrorBody<'static>),
 }
 
-/// The caller may not ask for what is only this player's.
+/// The caller may not access this player's private data.
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `guard::owner`")]
 pub(super) enum NotTheOwner {
-    /// `TOKEN_REQUIRED_FOR_REGISTERED_USER`: this player needs an access token. `TOKEN_INVALID`: the one that came is
-    /// expired, revoked or not genuine. `NOT_CONNECTED_FROM_HERE`: a guest without a token must be connected to the game
-    /// from the same address.
+    /// `TOKEN_REQUIRED_FOR_REGISTERED_USER`: this player needs an access token. `TOKEN_INVALID`: the token is expired,
+    /// revoked or not authentic. `NOT_CONNECTED_FROM_HERE`: a guest without a token must be connected to the game from
+    /// the same IP address.
     #[response(status = 401)]
     NoToken(ErrorBody<'static>),
-    /// `PLAYER_ID_TOKEN_MISMATCH`: the token is another player's.
+    /// `PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player.
     #[response(status = 403)]
     SomebodyElse(ErrorBody<'static>),
 }
 
-/// The player a path names.
+/// The player ID path parameter.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Path)]
 #[expect(dead_code, reason = "describes a path")]
 pub(super) struct PlayerInPath {
-    /// The player's id.
+    /// The player's ID.
     #[param(rename = "playerId", pattern = "^[A-Za-z0-9_-]{21}$")]
     player_id: String,
 }
 
-/// `true`, in every answer of its kind.
+/// Schema of a field that is always `true`.
 pub(super) fn always_true() -> Object {
     constant(true)
 }
 
-/// `false`, in every answer of its kind.
+/// Schema of a field that is always `false`.
 pub(super) fn always_false() -> Object {
     constant(false)
 }

@@ -1,5 +1,4 @@
-//! Every part of a running server that routes stand on, by name. Handlers get an `Arc<App>` and nothing else; who puts
-//! the parts together is `server/start.rs`.
+//! The shared state of the routes. Handlers receive only an `Arc<App>`, which `server/start.rs` assembles.
 
 use std::sync::Arc;
 
@@ -23,56 +22,56 @@ use crate::redis::blacklist::Blacklist;
 use crate::redis::mirror::Mirror;
 use crate::reports::LocalReports;
 
-/// The parts.
+/// The components of a running server that the routes use.
 pub struct App {
-    /// What the operator asked for.
+    /// The operator's settings.
     pub settings: Settings,
-    /// The replicated log and this node's replica of what it says.
+    /// The Raft log and this node's replica of the state machine.
     pub cluster: Cluster,
-    /// The packs that are loaded here.
+    /// The packs loaded on this node.
     pub engines: Engines,
-    /// The sockets of this node and the battles they see.
+    /// This node's sockets and the battles that they follow.
     pub gateway: Arc<Gateway>,
-    /// Whether traffic should come here.
+    /// Whether this node is ready for traffic.
     pub readiness: Arc<LocalReadiness>,
     /// The open connections of this process.
     pub connections: Arc<LocalConnections>,
-    /// Signs and reads tokens.
+    /// Signs and verifies tokens.
     pub tokens: Arc<TokenKeys>,
-    /// How often each client has asked.
+    /// Per-client rate limits.
     pub rates: RateLimits,
-    /// Memory for request bodies that are being read.
+    /// Memory budget for request bodies that are being read.
     pub bodies: BodyBudget,
-    /// Accounts, their addresses and the codes that prove them.
+    /// Storage for accounts, email addresses and verification codes.
     pub records: Arc<dyn Records>,
-    /// Makes hashes of verification codes.
+    /// Key for hashing verification codes.
     pub codes: Arc<CodeKey>,
-    /// Sends mails.
+    /// Sends emails.
     pub mailer: Mailer,
-    /// What other services see, if there is a Redis.
+    /// The Redis client, if Redis is configured.
     pub redis: Option<Redis>,
-    /// What other services have revoked, and what this cluster has.
+    /// The token blacklist shared with other services.
     pub blacklist: Option<Arc<Blacklist>>,
-    /// The copy of rooms, queue and connections for other services.
+    /// The copy of rooms, the queue and connections in Redis, for other services.
     pub mirror: Option<Arc<Mirror>>,
-    /// This node's place in its registry.
+    /// This node's entry in the Redis service registry.
     pub registration: Option<Registration>,
-    /// How this node is, for whoever balances.
+    /// This node's health and load, for load balancing.
     pub condition: Arc<LocalCondition>,
-    /// How the others are, and which is the best for a new client.
+    /// The health and load of the other nodes, used to choose the best one for a new client.
     pub balance: Arc<Balance>,
-    /// Tells the sockets of all nodes.
+    /// Broadcasts to the sockets of all nodes.
     pub announcer: Arc<Announcer>,
-    /// What this process does for battle reports.
+    /// This node's report services and counters.
     pub(crate) reports: Arc<LocalReports>,
-    /// What the cluster counts, counted at intervals.
+    /// Cluster statistics, refreshed periodically.
     pub stats: LocalStats,
-    /// What was answered, and the last page for Prometheus.
+    /// Request metrics and the cached Prometheus page.
     pub metrics: Arc<LocalMetrics>,
 }
 
 impl App {
-    /// What the page for Prometheus tells of.
+    /// Returns the sources of the Prometheus metrics.
     pub(crate) fn measured(&self) -> Parts<'_> {
         Parts {
             settings: &self.settings,

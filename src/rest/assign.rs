@@ -1,7 +1,8 @@
-//! `/api/v1/cluster/assign`: where a new client should connect. An addition of ours.
+//! `/api/v1/cluster/assign`: chooses the node to which a new client should connect. The Node server does not have this
+//! route.
 //!
-//! It needs no token, since a new client has none, and says nothing of how full anybody is. Each client may ask
-//! `RATE_LIMIT_ASSIGN` times a minute.
+//! It requires no token, because a new client has none, and it reveals nothing about node load. Each client may call it
+//! `RATE_LIMIT_ASSIGN` times per minute.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ use super::App;
 use super::answers;
 use super::error::{ApiError, ErrorBody, Success};
 
-/// When a client that no instance takes asks again, seconds: nodes say once a second how they are.
+/// `Retry-After` in seconds when no instance is available. Nodes report their status once per second.
 const RETRY_SECONDS: u32 = 1;
 
 /// The node to connect to.
@@ -23,23 +24,24 @@ const RETRY_SECONDS: u32 = 1;
 #[serde(rename_all = "camelCase")]
 struct Assigned {
     instance_id: String,
-    /// The host name that its operator has set for clients (`CLUSTER_INSTANCE_HOST`).
+    /// The host name configured for clients (`CLUSTER_INSTANCE_HOST`).
     host: String,
     port: u16,
 }
 
 /// Find the best node for a new client.
 ///
-/// For clusters without a balancer. Chosen by connections and processor load; every other node serves the client as well.
+/// For clusters without a load balancer. The node is chosen by connection count and CPU load; any other node can serve
+/// the client too.
 #[utoipa::path(
     get, path = "/api/v1/cluster/assign", operation_id = "assign_instance", tag = "Operation",
     responses(
-        (status = 200, description = "Where to connect.", body = Success<Assigned>),
+        (status = 200, description = "The node to connect to.", body = Success<Assigned>),
         (
             status = 503, body = ErrorBody<'static>,
-            description = "`NO_INSTANCE_AVAILABLE`: no node takes clients now. \
-                `CLUSTER_UNAVAILABLE`: the node that was asked is starting.",
-            headers(("Retry-After" = u32, description = "Seconds until a retry makes sense."))
+            description = "`NO_INSTANCE_AVAILABLE`: no node is accepting clients. `CLUSTER_UNAVAILABLE`: the node that received \
+             the request is starting.",
+            headers(("Retry-After" = u32, description = "Seconds to wait before retrying."))
         ),
         answers::Limited,
     ),

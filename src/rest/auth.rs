@@ -1,4 +1,4 @@
-//! `/api/v1/auth`: guest accounts and their names (contract 1.6).
+//! `/api/v1/auth`: guest accounts and player names (contract 1.6).
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -26,7 +26,7 @@ use crate::text::time;
 const CREATE_FAILED: (&str, &str) = ("创建游客失败", "CREATE_GUEST_ERROR");
 const UPDATE_FAILED: (&str, &str) = ("更新玩家名称失败", "UPDATE_NAME_ERROR");
 
-/// Longest name a player may choose, in UTF-16 units as its clients count.
+/// Maximum length of a name that a player chooses, in UTF-16 code units as clients count it.
 pub(crate) const CHOSEN_NAME_UNITS_MAX: usize = 30;
 
 /// A new guest account.
@@ -37,32 +37,32 @@ struct Guest<'a> {
     player_name: &'a str,
     is_guest: bool,
     message: &'a str,
-    /// Tokens, where the operator wants them of guests, too.
+    /// Tokens, if the operator requires them for guests.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     auth: Option<AuthResult>,
 }
 
-/// Make a guest account.
+/// Create a guest account.
 ///
-/// Whoever knows a guest's id can act as that guest, so keep it. Where the operator wants tokens of guests, too, they
-/// come with the answer, as `auth`.
+/// Anyone who knows a guest's ID can act as that guest, so store it safely. If the operator requires tokens for guests,
+/// the response includes them as `auth`.
 #[utoipa::path(
     post, path = "/api/v1/auth/create-guest", tag = "Players",
     params(idempotency::Key),
     responses(
-        (status = 200, description = "The new account: its id and its name.", body = Success<Guest<'static>>),
+        (status = 200, description = "The ID and name of the new account.", body = Success<Guest<'static>>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "The header or the body can't be read: `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`."
+            description = "The header or the body is invalid: `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`."
         ),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`CREATE_GUEST_ERROR`: no account was made; the server's log says why."
+            description = "`CREATE_GUEST_ERROR`: no account was created; see the server logs."
         ),
         (
             status = 507, body = ErrorBody<'static>,
-            description = "`PLAYERS_FULL`: the cluster can't keep another account."
+            description = "`PLAYERS_FULL`: the cluster cannot store any more accounts."
         ),
         answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
     ),
@@ -74,10 +74,10 @@ pub(super) async fn create_guest(
 ) -> Result<Response, ApiError> {
     let (parts, body) = request.into_parts();
     let key = idempotency::key(&parts.headers, KeyScope::Address(address(&app, &parts)))?;
-    // No field is wanted, but a malformed body is refused on every route.
+    // No field is needed, but every route rejects a malformed body.
     body::fields(&app, Request::from_parts(parts, body), &[]).await?;
     let guest = CreatePlayer { player: new_player_id()?, name: guest_name(SystemTime::now()) };
-    // With a key that was used before, this is the account of the first time.
+    // A repeated idempotency key returns the account that the first request created.
     let (player, auth) = if app.settings.auth.guests_need_tokens {
         let lifetimes = app.settings.auth.lifetimes();
         let made = app.records.create_guest_with_tokens(guest, lifetimes, key).await;
@@ -102,7 +102,7 @@ pub(super) async fn create_guest(
     Ok(Success::answer(Some("游客创建成功"), guest))
 }
 
-/// A player as everybody may see it.
+/// A player's public information.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = CheckedPlayer)]
@@ -111,22 +111,22 @@ struct Checked<'a> {
     player_name: &'a str,
     is_registered: bool,
     requires_auth: bool,
-    /// The address of a registered player; null for a guest.
+    /// The email address of a registered player; null for a guest.
     #[schema(required = true)]
     email: Option<&'a str>,
     created_at: String,
 }
 
-/// Look a player up before logging in.
+/// Look up a player before logging in.
 ///
-/// Clients ask this at each start, to know whether their player still exists and whether they need its access token.
+/// Clients call this at each start to find out whether their player still exists and requires an access token.
 #[utoipa::path(
     get, path = "/api/v1/auth/check-player/{playerId}", tag = "Players",
     params(answers::PlayerInPath),
     responses(
-        (status = 200, description = "The account, and whether acting as it needs a token.", body = Success<Checked<'static>>),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 200, description = "The account, and whether it requires a token.", body = Success<Checked<'static>>),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the account could not be looked up."
@@ -154,16 +154,16 @@ pub(super) async fn check_player(
 /// A player's new name.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 struct RenameForm {
     #[schema(min_length = 1)]
     player_id: String,
-    /// 1 to 30 characters, as UTF-16 counts them.
+    /// 1 to 30 UTF-16 code units.
     #[schema(min_length = 1, max_length = 30)]
     name: String,
 }
 
-/// What a player is called now.
+/// A player's ID and current name.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RenamedPlayer)]
@@ -174,23 +174,22 @@ struct Renamed<'a> {
 
 /// Rename a player.
 ///
-/// A guest needs no token unless the operator wants one; a registered player must show its own.
+/// A registered player must present their access token. A guest needs one only if the operator requires it.
 #[utoipa::path(
     put, path = "/api/v1/auth/update-player-name", tag = "Players",
     params(idempotency::Key),
     request_body(content((RenameForm = "application/json"), (RenameForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The player with its new name.", body = Success<Renamed<'static>>),
+        (status = 200, description = "The player with their new name.", body = Success<Renamed<'static>>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "`PLAYER_ID_MISSING`: the body names no player. `VALIDATION_ERROR`: the name is missing, empty \
-                or too long. `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: the header or the body can't be read."
+            description = "`PLAYER_ID_MISSING`: the body has no player ID. `VALIDATION_ERROR`: the name is missing, empty or \
+             too long. `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: the header or the body is invalid."
         ),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`UPDATE_NAME_ERROR`: the name stays as it was. \
-                `CHECK_PLAYER_ERROR`: the player could not be looked up."
+            description = "`UPDATE_NAME_ERROR`: the name was not changed. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
         answers::NotThePlayer, answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
     ),
@@ -211,7 +210,7 @@ pub(super) async fn update_player_name(
         .rename(RenamePlayer { player: player.id, name: name.clone() }, key)
         .await
         .map_err(|error| ApiError::proposal(error, UPDATE_FAILED))?;
-    // The answer to another name that was wanted under this key.
+    // This is the stored response to a different rename with the same key.
     if keyed && renamed.name != name {
         return Err(idempotency::reused());
     }
@@ -219,7 +218,7 @@ pub(super) async fn update_player_name(
     Ok(Success::answer(Some("玩家名称更新成功"), data))
 }
 
-/// Checks the body field by field, in the contract's order.
+/// Validates the body's fields in the order that the contract specifies, and returns the name.
 fn wanted_name(body: &Fields) -> Result<Arc<str>, ApiError> {
     body.text("playerId", "玩家ID不能为空")?;
     let name = body.text("name", "玩家名称不能为空")?;
@@ -229,22 +228,22 @@ fn wanted_name(body: &Fields) -> Result<Arc<str>, ApiError> {
     Ok(name.into())
 }
 
-/// Ids are all that protects a guest's account: they come from the system's randomness.
+/// Generates a player ID from the OS random number generator, because the ID is all that protects a guest account.
 fn new_player_id() -> Result<PlayerId, ApiError> {
     let mut bytes = [0; 32];
     OsRng.try_fill_bytes(&mut bytes).map_err(|error| {
-        seldom!(error, error; %error, "the system gives no randomness");
+        seldom!(error, error; %error, "the OS random number generator failed");
         ApiError::new(StatusCode::INTERNAL_SERVER_ERROR, CREATE_FAILED.0, CREATE_FAILED.1)
     })?;
     Ok(PlayerId(NanoId::from_entropy(&bytes)))
 }
 
-/// `游客-` and the milliseconds since 1970 in base 36.
+/// Returns `游客-` followed by the milliseconds since the Unix epoch in base 36.
 fn guest_name(now: SystemTime) -> Arc<str> {
     format!("游客-{}", base36(time::wall(now).0)).into()
 }
 
-/// The client's address as the scope of its keys.
+/// Returns the client's IP address, which scopes its idempotency keys.
 fn address(app: &App, parts: &axum::http::request::Parts) -> Arc<str> {
     let address = client::address(parts, &app.settings.auth.trusted_proxies);
     let address = address.map(|address| address.to_string());

@@ -1,4 +1,4 @@
-//! `/api/v1/bans`: who may not play, for admins. An addition of ours.
+//! `/api/v1/bans`: admin routes to ban players and networks. The Node server does not have these routes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,26 +21,26 @@ use crate::battle::schema::NanoIdText;
 use crate::net::client;
 
 const FAILED: (&str, &str) = ("更新封禁列表失败", "BAN_ERROR");
-/// Bans of one answer.
+/// Maximum number of bans per response.
 const ROWS_MAX: usize = 200;
-/// The whole body of a ban, bytes.
+/// Maximum size of a ban request's body, in bytes.
 const FORM_BYTES_MAX: usize = 16 * 1024;
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default().routes(routes!(list, ban, lift))
 }
 
-/// One player, or one network.
+/// A player or a network.
 #[derive(Clone, Debug, Deserialize, ToSchema, IntoParams)]
 #[serde(rename_all = "camelCase")]
 #[into_params(parameter_in = Query)]
 struct Whom {
-    /// A player's id.
+    /// A player's ID.
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     #[param(value_type = Option<String>, nullable = false)]
     player_id: Option<String>,
-    /// An address, or one and how many of its bits count, such as `192.0.2.0/24`.
+    /// An IP address, or a network in CIDR notation such as `192.0.2.0/24`.
     #[schema(nullable = false)]
     #[param(nullable = false)]
     network: Option<String>,
@@ -67,32 +67,32 @@ impl Whom {
     }
 }
 
-/// Who is to be banned, why, and for how long.
+/// The target, reason and duration of a ban.
 #[derive(Deserialize, ToSchema)]
 struct BanForm {
     #[serde(flatten)]
     #[schema(inline)]
     whom: Whom,
-    /// For the banned and for other admins; at most 1,000 bytes.
+    /// Shown to the banned player and to other admins. At most 1,000 bytes.
     #[serde(default)]
     #[schema(required = false)]
     reason: String,
-    /// For how many seconds; if it is missing, until somebody lifts the ban.
+    /// Duration in seconds. If omitted, the ban lasts until it is lifted.
     #[schema(nullable = false)]
     seconds: Option<u64>,
 }
 
-/// List who is banned.
+/// List bans.
 ///
-/// For admins. With a player or a network the list begins behind that one's place.
+/// Admins only. If a player or a network is given, the list starts after that entry.
 #[utoipa::path(
     get, path = "/api/v1/bans", operation_id = "list_bans", tag = "Operation",
     params(Whom),
     responses(
-        (status = 200, description = "Up to 200 of the bans that hold.", body = Success<Bans>),
-        (status = 400, description = "`VALIDATION_ERROR`: the query can't be read.", body = ErrorBody<'static>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: that is no player's id.", body = ErrorBody<'static>),
+        (status = 200, description = "Up to 200 active bans.", body = Success<Bans>),
+        (status = 400, description = "`VALIDATION_ERROR`: the query is invalid.", body = ErrorBody<'static>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
         (status = 500, description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up.", body = ErrorBody<'static>),
         answers::NoToken, answers::Unsure,
     ),
@@ -109,39 +109,40 @@ async fn list(
     Ok(Success::answer(Some("获取封禁列表成功"), found))
 }
 
-/// What a ban has done.
+/// The result of a ban.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BanResult)]
 struct Done {
-    /// Sessions that were ended by it.
+    /// Number of sessions that the ban ended.
     ended_sessions: u32,
 }
 
 /// Ban a player or a network.
 ///
-/// For admins. Whoever it is about is disconnected from every node, loses his battle, and is let in nowhere until the ban ends.
-/// An earlier ban of the same player or network is replaced.
+/// Admins only. Affected players are disconnected from every node, lose their battles, and cannot connect until the ban
+/// ends. Replaces an earlier ban of the same player or network.
 #[utoipa::path(
     post, path = "/api/v1/bans", operation_id = "ban", tag = "Operation",
     request_body = BanForm,
     responses(
-        (status = 200, description = "The ban holds on every node.", body = Success<Done>),
+        (status = 200, description = "The ban is in effect on every node.", body = Success<Done>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "`VALIDATION_ERROR`: a field is missing or wrong. `MALFORMED_BODY`: the body can't be read. \
-                `NETWORK_TOO_WIDE`: IPv4 networks need at least 8 bits, IPv6 ones 16. `REASON_TOO_LONG`: more than 1,000 bytes. \
-                `CANNOT_BAN_YOURSELF`: it would be the caller."
+            description = "`VALIDATION_ERROR`: a field is missing or invalid. `MALFORMED_BODY`: the body cannot be parsed. \
+             `NETWORK_TOO_WIDE`: the prefix must be at least 8 bits for IPv4 and 16 for IPv6. `REASON_TOO_LONG`: \
+             the reason exceeds 1,000 bytes. `CANNOT_BAN_YOURSELF`: the ban would apply to the caller."
         ),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BANS_FULL`: a million are kept."
+            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BANS_FULL`: the limit of one million bans \
+             has been reached."
         ),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`BAN_ERROR`: nobody was banned. `CHECK_PLAYER_ERROR`: a player could not be looked up."
+            description = "`BAN_ERROR`: no ban was created. `CHECK_PLAYER_ERROR`: a player could not be looked up."
         ),
         answers::NoToken, answers::BodyRefused, answers::Unsure,
     ),
@@ -176,7 +177,7 @@ async fn ban(
     Ok(Success::answer(Some("封禁成功"), Done { ended_sessions }))
 }
 
-/// Whether there was a ban.
+/// Whether a ban existed.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BanLifted)]
@@ -186,19 +187,19 @@ struct Lifted {
 
 /// Lift a ban.
 ///
-/// For admins.
+/// Admins only.
 #[utoipa::path(
     delete, path = "/api/v1/bans", operation_id = "lift_ban", tag = "Operation",
     params(Whom),
     responses(
-        (status = 200, description = "There is no such ban any more.", body = Success<Lifted>),
-        (status = 400, description = "`VALIDATION_ERROR`: the query names nobody, or can't be read.", body = ErrorBody<'static>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: that is no player's id.", body = ErrorBody<'static>),
+        (status = 200, description = "The ban was lifted, or did not exist.", body = Success<Lifted>),
+        (status = 400, description = "`VALIDATION_ERROR`: the query is invalid, or specifies neither a player nor a network.", body = ErrorBody<'static>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: the player ID is not valid.", body = ErrorBody<'static>),
         (status = 409, description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`BAN_ERROR`: nothing has changed. `CHECK_PLAYER_ERROR`: the caller could not be looked up."
+            description = "`BAN_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the caller could not be looked up."
         ),
         answers::NoToken, answers::Unsure,
     ),

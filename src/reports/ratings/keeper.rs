@@ -1,11 +1,11 @@
-//! Keeps the database's table of ratings up to date: the leader writes there what the log has decided, and then says so
-//! in the log.
+//! Keeps the database's ratings table up to date. The leader writes the changed ratings and then records that in the
+//! Raft log.
 //!
-//! Until it is said, a rating waits in the log's own list, however long the database is away. What is written are whole
-//! ratings, so a batch may be written twice.
+//! Until then, a rating stays in the state machine's list of unwritten ratings, however long the database is down.
+//! Whole ratings are written, so writing a batch twice is harmless.
 //!
-//! Somebody may play here for the first time while the database is away, which knows him from before. Then his row stays as
-//! it is until the log has laid upon it what he has played.
+//! A player who already has a row may play on this cluster for the first time while the database is down. Their row is
+//! then left unchanged until the state machine has applied the new battles on top of it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,12 +19,12 @@ use tracing::debug;
 use crate::records::RecordsError;
 use crate::reports::postgres::PostgresReports;
 
-/// How often the leader looks whether a rating has changed.
+/// Interval between the leader's checks for changed ratings.
 const PERIOD: Duration = Duration::from_millis(500);
-/// Pause after the database has refused what should be possible: it says so in the log each time.
+/// Delay after the database rejects a write, because each rejection is logged.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 
-/// Runs until the node stops. Does something on the leader only.
+/// Runs until the node stops. Only the leader writes.
 pub(in crate::reports) async fn keep(cluster: Cluster, database: Arc<PostgresReports>) {
     loop {
         sleep(PERIOD).await;
@@ -43,17 +43,17 @@ pub(in crate::reports) async fn keep(cluster: Cluster, database: Arc<PostgresRep
     }
 }
 
-/// Why a batch still waits.
+/// The reason why a batch was not completed.
 enum Kept {
-    /// The node stops.
+    /// The node is stopping.
     Stopped,
-    /// The database refuses.
+    /// The database rejected the write.
     Refused,
-    /// Somebody does not answer now.
+    /// The database or the cluster did not respond.
     Later,
 }
 
-/// Writes one batch; gives whether there may be another one.
+/// Writes one batch and returns whether there may be more.
 async fn write_some(cluster: &Cluster, database: &PostgresReports) -> Result<bool, Kept> {
     let unkept = cluster.read(|_, records| RatingsView::of(records).unkept(RATINGS_KEPT_MAX)).value;
     if unkept.is_empty() {
@@ -75,7 +75,7 @@ async fn write_some(cluster: &Cluster, database: &PostgresReports) -> Result<boo
         Ok(_) => Ok(is_more),
         Err(ProposeError::Stopped) => Err(Kept::Stopped),
         Err(error) => {
-            debug!(%error, "ratings are written and will be once more");
+            debug!(%error, "failed to record that ratings were written; they will be written again");
             Err(Kept::Later)
         }
     }
