@@ -1,5 +1,5 @@
-//! Read models: what the shell may see of the machine. Looking changes nothing, and everything here
-//! borrows from the state at one position of the log.
+//! Read-only views of the state machine for the rest of the server. Each view borrows the state at one Raft log
+//! position.
 
 mod company;
 
@@ -25,53 +25,54 @@ use crate::state::tokens::Login;
 /// A connected session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SessionView<'a> {
-    /// Its current connection.
+    /// The current socket.
     pub socket: &'a SocketId,
-    /// The node that holds it.
+    /// The node that holds the socket.
     pub node: NodeId,
-    /// The client's address.
+    /// The client's IP address.
     pub address: &'a str,
     /// Whether the client chose its session id.
     pub chosen: bool,
-    /// Whether it proved to be a registered player by token.
+    /// Whether the client authenticated as a registered player by token.
     pub authenticated: bool,
-    /// When its first connection came, for display.
+    /// Wall time at which the first socket connected, for display.
     pub opened: WallTime,
-    /// How many older connections it has beside the current one.
+    /// Number of older sockets besides the current one.
     pub older: usize,
 }
 
 /// A room, live or ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RoomView<'a> {
-    /// Which.
+    /// The room's id.
     pub id: RoomId,
-    /// What its battle starts from; shared, so cloning the `Arc` is cheap.
+    /// The battle's set-up. Cloning the `Arc` is cheap.
     pub setup: &'a Arc<BattleSetup>,
-    /// Everything that happened since; number `n` stands at index `n - 1`.
+    /// All inputs so far. Number `n` is at index `n - 1`.
     pub inputs: &'a [NumberedInput],
-    /// The node that proposes first.
+    /// The coordinator, which is first to propose ticks and the end.
     pub home: NodeId,
-    /// A, then B.
+    /// Seat A, then seat B.
     pub seats: [SeatView<'a>; 2],
-    /// `None` while it is live.
+    /// `None` while the room is live.
     pub end: Option<EndView>,
-    /// What its battle counts for; `None`: it began below level 5.
+    /// The battle's terms; `None` if it started below feature level 5.
     pub terms: Option<&'a Terms>,
 }
 
 impl<'a> RoomView<'a> {
-    /// Whether its end isn't recorded yet.
+    /// Returns whether the room's end has not been recorded yet.
     pub fn is_live(&self) -> bool {
         self.end.is_none()
     }
 
-    /// Number of the last input, 0 before the first: the `after` of whoever computes from here.
+    /// Returns the number of the last input, or 0 if there is none. Commands computed from this view use it as their
+    /// `after`.
     pub fn last_number(&self) -> u32 {
         self.inputs.last().map_or(0, |input| input.number)
     }
 
-    /// One side.
+    /// Returns one seat.
     pub fn seat(&self, seat: Seat) -> &SeatView<'a> {
         &self.seats[seat.index()]
     }
@@ -80,85 +81,85 @@ impl<'a> RoomView<'a> {
 /// One side of a room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeatView<'a> {
-    /// Who sits there.
+    /// The session in this seat.
     pub session: &'a SessionKey,
-    /// Whether it took a lost session's place and has sent no input yet.
+    /// Whether the session replaced a lost one and has not sent an input yet.
     pub bound: bool,
-    /// Set while the seat is lost: when its grace ends.
+    /// End of the grace period; set while the seat is lost.
     pub lost_until: Option<LogTime>,
-    /// Whether the player is gone for good.
+    /// Whether the player has left permanently.
     pub gone: bool,
 }
 
 /// The recorded end of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EndView {
-    /// Who won and why, and the digest of all events; `None`: aborted.
+    /// The outcome and the digest of all events; `None` if the battle was aborted.
     pub result: Option<(Outcome, Digest)>,
-    /// When it was recorded.
+    /// Log time at which the end was recorded.
     pub at: LogTime,
-    /// When the room is removed.
+    /// Log time at which the room will be removed.
     pub remove_at: LogTime,
 }
 
-/// A place in the queue.
+/// A ticket in the queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TicketView<'a> {
-    /// Whose.
+    /// The session that owns the ticket.
     pub session: &'a SessionKey,
-    /// Its number in the order of joining.
+    /// Position in join order.
     pub place: u64,
-    /// When it joined, log time.
+    /// Log time of the join.
     pub at: LogTime,
-    /// When it joined, for display.
+    /// Wall time of the join, for display.
     pub wall: WallTime,
-    /// The team it brings.
+    /// The ticket's team.
     pub team: &'a Arc<str>,
-    /// The clocks it brings.
+    /// The ticket's clock limits.
     pub clocks: Clocks,
-    /// Whether it is kept aside until its session joins again.
+    /// Whether the ticket is suspended until its session rejoins.
     pub suspended: bool,
-    /// In which line it stands, and the player's rating there, from level 5 on.
+    /// The ticket's queue configuration and the player's rating in that rule set, from feature level 5 on.
     pub line: Option<(&'a Line, u32)>,
 }
 
-/// A node that was ever up.
+/// A node that has announced itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeView<'a> {
-    /// Which.
+    /// The node's id.
     pub id: NodeId,
-    /// Its newest process.
+    /// Incarnation of its latest process.
     pub incarnation: Incarnation,
-    /// Whether that process is counted in.
+    /// Whether that process is live, i.e. not marked dead.
     pub live: bool,
-    /// Whether it is about to stop.
+    /// Whether the node is draining before it stops.
     pub draining: bool,
-    /// What it has loaded.
+    /// The packs that the node has loaded.
     pub packs: &'a [PackRef],
-    /// The highest behaviour level it knows.
+    /// The highest feature level that the node supports.
     pub level: u32,
 }
 
-/// Cluster-wide numbers (contract 3.5.1).
+/// Cluster-wide counts (contract 3.5.1).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Players with at least one connected session.
     pub online_players: usize,
-    /// Tickets, suspended ones included.
+    /// Tickets, including suspended ones.
     pub tickets: usize,
-    /// Rooms, ended ones included.
+    /// Rooms, including ended ones.
     pub rooms: usize,
-    /// Twice the live rooms.
+    /// Twice the number of live rooms.
     pub players_in_rooms: usize,
 }
 
 impl Machine {
-    /// A session, if it is connected.
+    /// Returns a session if it is connected.
     pub fn session(&self, key: &SessionKey) -> Option<SessionView<'_>> {
         Some(self.session_view(key, self.sessions.get(key)?))
     }
 
-    /// All connected sessions, in the order of their keys.
+    /// Returns all connected sessions in key order.
     pub fn sessions(&self) -> impl Iterator<Item = (SessionKey, SessionView<'_>)> {
         self.sessions.iter().map(|(key, session)| {
             let view = self.session_view(&key, session);
@@ -166,12 +167,12 @@ impl Machine {
         })
     }
 
-    /// How many sessions are connected.
+    /// Returns the number of connected sessions.
     pub fn session_count(&self) -> usize {
         self.sessions.len()
     }
 
-    /// A player's connected sessions.
+    /// Returns a player's connected sessions.
     pub fn sessions_of(
         &self,
         player: PlayerId,
@@ -180,147 +181,146 @@ impl Machine {
         keys.filter_map(|key| self.session(&key).map(|view| (key, view)))
     }
 
-    /// The sessions that this node holds.
+    /// Returns the sessions whose current socket is on this node.
     pub fn sessions_at(&self, node: NodeId) -> impl Iterator<Item = &SessionKey> {
         self.sessions.at_node(node)
     }
 
-    /// The remembered answer to a request: for a caller whose entry was skipped by a snapshot.
+    /// Returns the cached reply to a request, for a caller whose entry was skipped by installing a snapshot.
     pub fn answered(&self, request: RequestId) -> Option<&Result<Reply, Rejection>> {
         self.windows.answered(request)
     }
 
-    /// The remembered answer to a client's own request id: for a caller who wants to know whether a
-    /// request is a retry before checking what may have changed since its first time.
+    /// Returns the cached reply for a client-chosen request id. This lets a caller detect a retry before validating
+    /// state that may have changed since the first attempt.
     pub fn answered_key(&self, key: &ScopedKey) -> Option<&Reply> {
         self.keys.answered(key, self.now)
     }
 
-    /// Where a session sits: its live room before any ended one, of those the newest.
+    /// Returns a session's seat in its live room, or else in its newest ended room.
     pub fn seat_of(&self, key: &SessionKey) -> Option<(RoomId, Seat)> {
         self.rooms
             .live_seat(key)
             .or_else(|| self.rooms.of_session(key).next().map(|(id, seat, _)| (id, seat)))
     }
 
-    /// Where a session plays, its room's end not being recorded yet.
+    /// Returns a session's seat in a live room.
     pub fn live_seat_of(&self, key: &SessionKey) -> Option<(RoomId, Seat)> {
         self.rooms.live_seat(key)
     }
 
-    /// Whether any session of this player has a seat in a live room.
+    /// Returns whether any session of this player has a seat in a live room.
     pub fn has_live_seat(&self, player: PlayerId) -> bool {
         self.rooms.live_of_player(player).next().is_some()
     }
 
-    /// A room, until it is removed.
+    /// Returns a room that has not been removed yet.
     pub fn room(&self, id: RoomId) -> Option<RoomView<'_>> {
         self.rooms.get(id).map(|room| self.room_view(id, room))
     }
 
-    /// All rooms, in the order of their ids.
+    /// Returns all rooms in id order.
     pub fn rooms(&self) -> impl Iterator<Item = RoomView<'_>> {
         self.rooms.iter().map(|(id, room)| self.room_view(id, room))
     }
 
-    /// A session's ticket.
+    /// Returns a session's ticket.
     pub fn ticket(&self, key: &SessionKey) -> Option<TicketView<'_>> {
         self.queue.get_key_value(key).map(|ticket| self.ticket_view(ticket))
     }
 
-    /// The queue, oldest ticket first.
+    /// Returns all tickets, oldest first.
     pub fn queue(&self) -> impl Iterator<Item = TicketView<'_>> {
         self.queue.iter().map(|ticket| self.ticket_view(ticket))
     }
 
-    /// The tickets that wait to be checked for the active pack, oldest first.
+    /// Returns the tickets that await validation against the active pack, oldest first.
     pub fn held_tickets(&self) -> impl Iterator<Item = TicketView<'_>> {
         self.queue.checks.held().filter_map(|place| self.ticket(self.queue.at_place(place)?))
     }
 
-    /// Players with a session, in the order of their ids, from behind this one on: for whoever walks through
-    /// them in pieces.
+    /// Returns the players with a session in id order, starting after this one. Used for pagination.
     pub fn players_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         self.sessions.players_after(after)
     }
 
-    /// The same of rooms.
+    /// Returns room ids in order, starting after this one.
     pub fn rooms_after(&self, after: Option<RoomId>) -> impl Iterator<Item = RoomId> {
         self.rooms.ids_after(after)
     }
 
-    /// The same of players with a ticket; one with several comes several times.
+    /// Returns the players with a ticket in id order, starting after this one. A player appears once per ticket.
     pub fn queued_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         self.queue.players_after(after)
     }
 
-    /// The same of players who are logged in.
+    /// Returns the logged-in players in id order, starting after this one.
     pub fn logged_in_after(&self, after: Option<PlayerId>) -> impl Iterator<Item = PlayerId> {
         self.tokens.players_after(after)
     }
 
-    /// A player's logins, the one that was refreshed last first. Not all that count: the oldest of all
-    /// players are forgotten when there are too many.
+    /// Returns a player's logins, most recently refreshed first. Valid logins may be missing, because the oldest across
+    /// all players are evicted at the limit.
     pub fn logins_of(&self, player: PlayerId) -> impl Iterator<Item = Login> {
         self.tokens.logins_of(player)
     }
 
-    /// The log time of this state.
+    /// Returns the log time of this state.
     pub fn log_time(&self) -> LogTime {
         self.now
     }
 
-    /// A player's tickets.
+    /// Returns a player's tickets.
     pub fn tickets_of(&self, player: PlayerId) -> impl Iterator<Item = TicketView<'_>> {
         self.queue.of_player(player).map(|ticket| self.ticket_view(ticket))
     }
 
-    /// The live rooms in which any session of this player sits.
+    /// Returns the live rooms in which any session of this player has a seat.
     pub fn live_rooms_of(&self, player: PlayerId) -> impl Iterator<Item = RoomView<'_>> {
         self.rooms.live_of_player(player).map(|(id, room)| self.room_view(id, room))
     }
 
-    /// All nodes that were ever up.
+    /// Returns all nodes that have announced themselves.
     pub fn nodes(&self) -> impl Iterator<Item = NodeView<'_>> {
         self.nodes.iter().map(node_view)
     }
 
-    /// Whether a token is accepted no longer, although its signature may be good.
+    /// Returns whether a token is revoked, even if its signature is valid.
     pub fn is_revoked(&self, token: TokenId) -> bool {
         self.tokens.is_revoked(token.family())
     }
 
-    /// For each revoked family the token that was presented, and when its last token has expired.
+    /// Returns, for each revoked family, the token that was presented and the time at which its last token expires.
     pub fn revocations(&self) -> impl Iterator<Item = (TokenId, LogTime)> {
         self.tokens.revoked()
     }
 
-    /// How many token families are known, and how many are revoked.
+    /// Returns the number of tracked token families and of revoked ones.
     pub fn token_counts(&self) -> (usize, usize) {
         self.tokens.counts()
     }
 
-    /// How many verification codes are kept, and how many addresses and sources are counted.
+    /// Returns the number of stored verification codes and of rate limit windows.
     pub fn code_counts(&self) -> (usize, usize) {
         self.codes.counts()
     }
 
-    /// Whether new battles get reports.
+    /// Returns whether new battles get reports.
     pub fn reports_enabled(&self) -> bool {
         self.reports.enabled
     }
 
-    /// The pack of new battles.
+    /// Returns the pack for new battles.
     pub fn active_pack(&self) -> Option<&PackRef> {
         self.nodes.active_pack.as_ref()
     }
 
-    /// The behaviour level in force.
+    /// Returns the active feature level.
     pub fn level(&self) -> u32 {
         self.level
     }
 
-    /// Cluster-wide numbers.
+    /// Returns cluster-wide counts.
     pub fn counts(&self) -> Counts {
         Counts {
             online_players: self.sessions.players(),

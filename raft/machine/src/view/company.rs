@@ -1,4 +1,4 @@
-//! Looking at those who play together: parties, and why somebody still waits for an opponent.
+//! Views of private rooms and of a ticket's matchmaking status.
 
 use std::sync::Arc;
 
@@ -10,76 +10,78 @@ use crate::parties::Party;
 use crate::records::Records;
 use crate::state::Machine;
 
-/// How it stands with a ticket.
+/// Matchmaking status of a ticket.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait<'a> {
-    /// The line it stands in.
+    /// Configuration of the ticket's queue.
     pub line: &'a Line,
-    /// The player's rating there.
+    /// The player's rating in that rule set.
     pub rating: u32,
-    /// Since when it waits.
+    /// Log time at which the ticket started waiting.
     pub since: LogTime,
-    /// How many others can be paired in that line.
+    /// Number of other pairable tickets in the queue.
     pub others: usize,
-    /// Which difference of ratings it accepts; `None`: any, or the line does not look at ratings.
+    /// The rating difference that the ticket accepts; `None` if it accepts any or the queue ignores ratings.
     pub accepts: Option<u32>,
-    /// Why there is no match yet.
+    /// The reason why there is no match yet.
     pub why: WhyWaits,
 }
 
-/// Why there is no match yet.
+/// Reason why a ticket has not been matched yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhyWaits {
-    /// The session is not connected: its node is gone, and the ticket kept aside.
+    /// The ticket is suspended because its session's node was lost.
     Away,
-    /// It plays here; or, where that is too many battles for the line, another session of the player does.
+    /// The session is playing in this room, or another session of the player is and the queue's battle limit is
+    /// reached.
     Fights(RoomId),
-    /// There are no rules to play by, or the ticket has yet to be checked for them.
+    /// No pack is available, or the ticket has yet to be validated against it.
     NoPack,
-    /// There are as many battles as there may be.
+    /// The cluster's room limit is reached.
     TooManyBattles,
-    /// Nobody else can be paired in this line.
+    /// No other ticket in this queue is pairable.
     Alone,
-    /// With none of the others: he has blocked them, or they him, or they are his own sessions.
+    /// All other tickets are excluded by a block in either direction or belong to the same player.
     NobodyAllowed,
-    /// The only one he may play with was his last opponent, and others wait, too.
+    /// The only eligible opponent was the player's last one, and other players are queued.
     FoughtJustNow {
-        /// When they may meet again.
+        /// Time from which a rematch is allowed.
         until: LogTime,
     },
-    /// The nearest rating is too far away.
+    /// The nearest rating is outside the accepted range.
     TooFarApart {
-        /// How far.
+        /// The rating difference.
         difference: u32,
-        /// When both accept that.
+        /// Time from which both tickets accept it.
         until: LogTime,
     },
-    /// There is a partner: it happens now.
+    /// An opponent is available, and pairing is imminent.
     Now,
 }
 
 impl Machine {
-    /// The party with this code.
+    /// Returns the private room with this code.
     pub fn party(&self, code: &PartyCode) -> Option<&Arc<Party>> {
         self.parties.get(code)
     }
 
-    /// The party that this session is in.
+    /// Returns the private room that this session is in.
     pub fn party_of(&self, session: &SessionKey) -> Option<&Arc<Party>> {
         self.parties.of(session)
     }
 
-    /// The parties that any session of this player is in.
+    /// Returns the private rooms that any session of this player is in.
     pub fn parties_of(&self, player: PlayerId) -> impl Iterator<Item = &Arc<Party>> {
         self.parties.of_player(player)
     }
 
-    /// All parties, by their codes.
+    /// Returns all private rooms in code order.
     pub fn parties(&self) -> impl Iterator<Item = &Arc<Party>> {
         self.parties.iter()
     }
 
-    /// Why a session that has a ticket has no opponent yet. `None`: it has none, or there are no lines yet.
+    /// Returns the matchmaking status of a session's ticket; `None` if it has no ticket or per-rule-set queues are not
+    /// enabled yet.
     pub fn wait_of(&self, records: &dyn Records, session: &SessionKey) -> Option<Wait<'_>> {
         let ticket = self.queue.get(session)?;
         let stand = self.queue.lines.get(session)?;

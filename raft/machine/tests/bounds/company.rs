@@ -1,4 +1,4 @@
-//! The bounds of ratings, blocks and parties.
+//! Tests of the limits on ratings, blocks and private rooms.
 
 use serverv2_machine::limits::{
     BLOCKS_MAX, PARTIES_MAX, PARTIES_PER_PLAYER_MAX, PARTY_LIFE_MS, PARTY_LOCK_BYTES_MAX,
@@ -17,7 +17,7 @@ use super::{World, join, opened, session};
 const FULL: Rejection = Rejection::Party(PartyRefusal::Full);
 const TOO_MANY: Rejection = Rejection::Party(PartyRefusal::TooMany);
 
-/// A world of the newest level, and the first sessions of so many players.
+/// Creates a state machine at the latest feature level, and returns it with one connected session per player.
 fn world_of(players: usize) -> (World, Vec<SessionKey>) {
     let mut world = World::new();
     world.ok(RaiseLevel { level: LATEST_LEVEL });
@@ -57,7 +57,7 @@ fn open_party(host: &SessionKey) -> OpenParty {
 
 fn party_of(world: &mut World, host: &SessionKey) -> PartyCode {
     let Ok(Reply::InParty(party)) = world.ok(open_party(host)).outcome else {
-        panic!("it is in a party")
+        panic!("expected an InParty reply")
     };
     party.code
 }
@@ -132,7 +132,7 @@ fn too_many_parties_are_refused_until_some_have_ended() {
     world.ok(open_party(last));
     world.refused(open_party(&hosts[0]), &TOO_MANY);
 
-    // Nothing has happened in them for a day.
+    // The private rooms expire after a day without changes.
     world.now += PARTY_LIFE_MS - 1;
     world.ok(Tick);
     assert_eq!(world.machine.parties().count(), PARTIES_MAX);

@@ -1,4 +1,4 @@
-//! The bounds of accounts and of sessions.
+//! Tests of the limits on accounts and sessions.
 
 use serverv2_machine::limits::{PLAYERS_MAX, SESSIONS_MAX, SESSIONS_PER_PLAYER_MAX};
 use serverv2_machine::{CloseSession, CreatePlayer, OpenSession, Records, Rejection, SessionKey};
@@ -20,7 +20,7 @@ fn another_account_than_the_last_that_fits_is_refused() {
     let mut world = World::new();
     let create = |number| CreatePlayer { player: session(number).player, name: "p".into() };
     world.ok(create(0));
-    // Millions of them would take a while: it is said that there are as many.
+    // Creating millions of accounts would be slow, so set the counter directly.
     let is_count = |value: &[u8]| *value == 1_u64.to_be_bytes();
     let (counter, _) = world.records.all().find(|(_, value)| is_count(value)).unwrap();
     world.records.set(counter, Some((PLAYERS_MAX - 1).to_be_bytes()[..].into()));
@@ -34,7 +34,7 @@ fn another_session_than_the_last_that_fits_is_refused_until_one_is_closed() {
     let keys = world.connect(SESSIONS_MAX);
     let newcomer = session(SESSIONS_MAX);
     let is_his = keys.iter().any(|key| key.player == newcomer.player);
-    assert!(!is_his, "a player's own bound is another one");
+    assert!(!is_his, "the new session must not hit the per-player limit");
     world.ok(CreatePlayer { player: newcomer.player, name: "p".into() });
     world.refused(open(&newcomer), &Rejection::SessionsFull);
     let socket = "k".parse().unwrap();

@@ -1,6 +1,6 @@
-//! Every bound that a test can reach: what is refused when it is full, and that it empties again.
+//! Tests of every limit that a test can reach: what is rejected at the limit, and that capacity is freed again.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod company;
 mod crowd;
@@ -24,7 +24,7 @@ use serverv2_machine::{
     TokenId, WallTime, WhyMissing,
 };
 
-/// A machine that forgets answers as they are given, as a well-behaved node lets it.
+/// A state machine whose deduplication floor advances with each request, as it does for a well-behaved node.
 struct World {
     machine: Machine,
     records: MemoryRecords,
@@ -73,7 +73,7 @@ impl World {
         applied
     }
 
-    /// Players with all the sessions they may have, as many as asked for in all.
+    /// Opens this many sessions in total, giving each player the maximum number.
     fn connect(&mut self, sessions: usize) -> Vec<SessionKey> {
         let keys: Vec<_> = (0..sessions).map(session).collect();
         for (number, key) in keys.iter().enumerate() {
@@ -95,8 +95,8 @@ impl World {
 #[test]
 fn a_full_house_refuses_and_empties_again() {
     let mut world = World::new();
-    // Two sessions a room, and some more. Players come in pairs of numbers far apart, so that
-    // joining in this order pairs each time.
+    // Two sessions per room, plus some spare. Sessions with distant numbers belong to different players, so every
+    // second join creates a pair.
     let keys = world.connect(2 * ROOMS_MAX + 128);
     let (seated, spare) = keys.split_at(2 * ROOMS_MAX);
     let (first, second) = seated.split_at(ROOMS_MAX);
@@ -107,7 +107,7 @@ fn a_full_house_refuses_and_empties_again() {
     }
     assert_eq!(rooms.len(), ROOMS_MAX);
 
-    // No room is left: tickets wait, up to their own bound.
+    // At the room limit, tickets wait, up to their own limit.
     let (last, spare) = spare.split_last().unwrap();
     for key in spare.iter().chain(seated).take(TICKETS_MAX) {
         assert_eq!(opened(&world.ok(join(key))), []);
@@ -115,7 +115,7 @@ fn a_full_house_refuses_and_empties_again() {
     assert_eq!(world.machine.counts().tickets, TICKETS_MAX);
     world.refused(join(last), &Rejection::QueueFull);
 
-    // An ended room still counts; a removed one makes place for the oldest pair of two players.
+    // An ended room still counts. Removing it frees a slot for the oldest pair of distinct players.
     world.now = 1_000;
     let draw = Outcome { winner: None, reason: EndReason::AllPetFainted };
     let digest = Digest([3; 32]);
@@ -125,7 +125,7 @@ fn a_full_house_refuses_and_empties_again() {
     );
     world.now = 6_000;
     let applied = world.ok(Tick);
-    let [room] = opened(&applied)[..] else { panic!("one pair for one place: {applied}") };
+    let [room] = opened(&applied)[..] else { panic!("expected one new room for the one free slot: {applied}") };
     let setup = world.machine.room(room).unwrap().setup;
     assert_eq!(setup.players[0].player, spare[0].player);
     assert_eq!(setup.players[1].player, spare[SESSIONS_PER_PLAYER_MAX].player);
@@ -181,10 +181,10 @@ fn a_full_store_of_codes_refuses_new_ones_and_empties_again() {
         world.ok(next());
     }
     world.refused(next(), &Rejection::CodesFull);
-    // One that takes another's place needs none of its own.
+    // A code that replaces another needs no free slot.
     world.now = CODE_RESEND_MS;
     world.ok(create(0));
-    // The codes are gone long before what is counted; that fills up, too.
+    // Codes expire long before their rate limit windows, so the window table fills up too.
     while world.machine.code_counts().1 < CODE_WINDOWS_MAX {
         if world.machine.code_counts().0 == CODES_MAX {
             world.now += CODE_LIFE_MS;
@@ -241,7 +241,7 @@ fn the_family_refreshed_least_recently_makes_place_and_revocations_never_do() {
         world.ok(refresh(number));
     }
     assert_eq!(world.machine.token_counts(), (TOKEN_FAMILIES_MAX, 0));
-    // One more: the first is unknown from here on, the second is still known to have been exchanged.
+    // One more family evicts the first. The second is still known to have been exchanged.
     world.now += REFRESH_REPEAT_MS;
     world.ok(refresh(TOKEN_FAMILIES_MAX));
     assert_eq!(world.machine.token_counts(), (TOKEN_FAMILIES_MAX, 0));
@@ -257,7 +257,7 @@ fn the_family_refreshed_least_recently_makes_place_and_revocations_never_do() {
     }
     world.refused(revoke(0), &Rejection::RevocationsFull);
     world.ok(revoke(1));
-    // What can't be revoked is not given out either.
+    // No tokens are issued while they could not be revoked.
     world.refused(refresh(2), &Rejection::RevocationsFull);
     assert!(world.machine.is_revoked(token(1)) && world.machine.is_revoked(token(10_000_001)));
     world.now += 3_000_000_000;
@@ -323,15 +323,15 @@ fn too_many_battles_that_wait_to_be_rendered_cost_the_next_ones_their_messages()
     assert_eq!(view.pending_count().0, PENDING_REPORTS_MAX);
     assert_eq!(view.find(ReportId::of(first)).unwrap().messages, full);
     let fought = PENDING_REPORTS_MAX + 1;
-    assert_eq!(view.stats(a.player).unwrap().wins, fought, "it counts all the same");
+    assert_eq!(view.stats(a.player).unwrap().wins, fought, "the battle must still count in the statistics");
 
-    // One that has been rendered makes place.
+    // Rendering a report frees a slot.
     let room = ReportsView::of(&world.records).pending(1)[0].room;
     world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
     assert_eq!(fight(&mut world).1, ReportMessages::Pending);
     assert_eq!(fight(&mut world).1, full);
 
-    // From level 4 on there is room for an evening's peak.
+    // From feature level 4 on, the backlog is larger.
     world.ok(RaiseLevel { level: 4 });
     assert_eq!(fight(&mut world).1, ReportMessages::Pending);
 }
@@ -344,7 +344,7 @@ fn part(number: usize, part: u16, parts: u16) -> StorePack {
     StorePack { pack: own_pack(number), part, parts, bytes: Blob([7].into()) }
 }
 
-/// Which packs are stored, the oldest first.
+/// Returns the numbers of the stored packs, oldest first.
 fn stored(world: &World) -> Vec<usize> {
     let packs = PacksView::of(&world.records).list();
     packs.iter().map(|stored| usize::from(stored.pack.digest.0[0])).collect()
@@ -359,19 +359,19 @@ fn one_pack_too_many_takes_the_place_of_the_oldest_that_nothing_needs() {
     let (a, b) = (&keys[0], &keys[SESSIONS_PER_PLAYER_MAX]);
     (0..PACKS_STORED_MAX).for_each(|number| drop(world.ok(part(number, 0, 1))));
 
-    // 0 is the active one.
+    // Pack 0 is active.
     world.ok(ActivatePack { pack: own_pack(0) });
     world.ok(part(16, 0, 1));
     assert_eq!(stored(&world)[..2], [0, 2]);
 
-    // Now 2 is, and a battle is played with 0.
+    // Now pack 2 is active, and a battle uses pack 0.
     world.ok(join(a));
     let room = opened(&world.ok(join(b))).remove(0);
     world.ok(ActivatePack { pack: own_pack(2) });
     world.ok(part(17, 0, 1));
     assert_eq!(stored(&world)[..3], [0, 2, 4]);
 
-    // Until its report is rendered, that might need any of them.
+    // A pending report might need any of the packs.
     let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };
     world.ok(EndBattle { room, after: 0, outcome, digest: Digest([3; 32]) });
     let before = stored(&world);
@@ -379,14 +379,14 @@ fn one_pack_too_many_takes_the_place_of_the_oldest_that_nothing_needs() {
     assert_eq!(stored(&world), before);
     world.ok(StoreReport { room, rendered: Rendered::Messages(Blob([1].into())) });
 
-    // The room still lingers, and names 0; then it doesn't.
+    // Pack 0 stays in use until the ended room is removed.
     world.ok(part(18, 0, 1));
     assert_eq!(stored(&world)[..3], [0, 2, 5]);
     world.now += ENDED_ROOM_LINGER_MS;
     world.ok(part(19, 0, 2));
     assert_eq!(stored(&world)[..2], [2, 5]);
 
-    // 19 is not whole: it is the first to go.
+    // Pack 19 is incomplete, so it is evicted first.
     world.ok(part(20, 0, 1));
     let left = stored(&world);
     assert_eq!((left.len(), left[1], left[14], left[15]), (PACKS_STORED_MAX, 5, 18, 20));

@@ -1,4 +1,4 @@
-//! What came with behaviour level 6: bans, and players who are forgotten.
+//! Fixtures for feature level 6: bans and player erasure.
 
 use serverv2_machine::{
     Banned, Command, CreatePlayer, Entry, ErasePlayer, LiftBan, Machine, MemoryRecords, NodeUp,
@@ -7,7 +7,7 @@ use serverv2_machine::{
 
 use crate::{player, proposal};
 
-/// Every command, and every variant of what is in one.
+/// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_of_level_6() -> Vec<(&'static str, Entry)> {
     let commands: [(&str, Command); 5] = [
         ("ban-player", ban(Banned::Player(player("ann")), Some(9)).into()),
@@ -23,7 +23,7 @@ pub(crate) fn entries_of_level_6() -> Vec<(&'static str, Entry)> {
     (600..).zip(commands).map(named).collect()
 }
 
-/// A machine whose records have bans.
+/// Returns a state machine with bans in its records.
 pub(crate) fn banned() -> (Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let commands: [Command; 5] = [

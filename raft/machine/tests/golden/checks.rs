@@ -1,4 +1,4 @@
-//! Behaviour level 7: commands that name the pack which their teams were checked for.
+//! Fixtures for feature level 7: commands that name the pack against which their teams were validated.
 
 use serverv2_machine::{
     ActivatePack, CheckedTeam, Clocks, Command, CreatePlayer, Digest, Entry, JoinChecked, JoinLine,
@@ -10,7 +10,7 @@ use crate::{pack, player, proposal, session};
 
 const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
 
-/// Every command, and every variant of what is in one.
+/// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
     let recheck = |verdict| RecheckTicket::new(session("ann", "1"), 3, pack(), verdict).into();
     let kept =
@@ -37,7 +37,7 @@ pub(crate) fn entries_with_checks() -> Vec<(&'static str, Entry)> {
     (750..).zip(commands).map(named).collect()
 }
 
-/// One ticket that can be paired, and one that is held.
+/// Returns a state machine with one pairable ticket and one held ticket.
 pub(crate) fn held() -> (Machine, MemoryRecords) {
     let mut commands: Vec<Command> = vec![
         NodeUp { packs: vec![pack()], level: 7, grace_ms: 0 }.into(),

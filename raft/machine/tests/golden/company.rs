@@ -1,4 +1,4 @@
-//! What came with behaviour level 5: lines, ratings, blocks and parties.
+//! Fixtures for feature level 5: per-rule-set queues, ratings, blocks and private rooms.
 
 use serverv2_machine::{
     ActivatePack, Applied, BlockPlayer, ChangeParty, Clocks, CloseSession, Command, CreatePlayer,
@@ -12,7 +12,7 @@ use crate::{HASH, pack, player, proposal, session};
 
 const CLOCKS: Clocks = Clocks { turn_s: 30, total_s: 900, animation_max_ms: 10_000 };
 
-/// Every command, and every variant of what is in one.
+/// Returns an entry for every command and every variant of its fields.
 pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
     let code: PartyCode = "AB23CD".parse().unwrap();
     let change = |change| ChangeParty { session: session("ann", "1"), change }.into();
@@ -68,7 +68,7 @@ pub(crate) fn entries_of_level_5() -> Vec<(&'static str, Entry)> {
     (500..).zip(commands).map(named).collect()
 }
 
-/// A machine with something in each part that came with this level.
+/// Returns a state machine with data in every part that this level added.
 pub(crate) fn in_company() -> (Machine, MemoryRecords) {
     let mut world = World::default();
     world.apply(NodeUp { packs: vec![pack()], level: 5, grace_ms: 0 });
@@ -82,7 +82,7 @@ pub(crate) fn in_company() -> (Machine, MemoryRecords) {
     world.open("ann", "newer");
     world.apply(block(true));
 
-    // A party that has fought, and one of its players has lost the connection since.
+    // A private room that has finished a battle, after which one of its players disconnected.
     let code = world.party(["ann", "bob"], config("ranked"));
     world.apply(JoinParty { watches: true, ..visit("cat", &code) });
     let room = world.begin("ann");
@@ -94,13 +94,13 @@ pub(crate) fn in_company() -> (Machine, MemoryRecords) {
     };
     world.apply(close);
 
-    // One that fights, and one whose browsers do.
+    // One private room in a battle, and one in a peer-to-peer battle.
     world.party(["dan", "eve"], locked());
     world.begin("dan");
     world.party(["fay", "gus"], PartyConfig { is_among_peers: true, ..config("casual") });
     assert_eq!(world.begin("fay"), None);
 
-    // Rated battles: one has ended, and its players wait until they accept each other's new ratings.
+    // Rated battles. One has ended, and its players are queued until they accept each other's new ratings.
     world.apply(join("hal", "ranked", None));
     let room = opened(&world.apply(join("ida", "ranked", None)));
     world.end(room.unwrap());
@@ -138,11 +138,11 @@ impl World {
         });
     }
 
-    /// The second of these is ready.
+    /// Creates a private room with two players, of whom the guest is ready.
     fn party(&mut self, [host, guest]: [&str; 2], config: PartyConfig) -> PartyCode {
         let rule_set = config.rule_set.clone();
         let Ok(Reply::InParty(party)) = self.apply(open_party(host, config)).outcome else {
-            panic!("it is in a party")
+            panic!("expected an InParty reply")
         };
         self.apply(visit(guest, &party.code));
         let change = PartyChange::GetReady { team: Some("[1]".into()), rule_set };

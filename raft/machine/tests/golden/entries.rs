@@ -1,4 +1,4 @@
-//! Every command and whatever else an entry may hold, each under the name of its bytes.
+//! Fixtures for every command and all other contents of an entry, each with the name used in the golden file.
 
 use serverv2_machine::{
     AbandonBattle, AbortBattle, ActivatePack, AppendInput, BindEmail, CheckCode, Clocks,
@@ -16,7 +16,7 @@ use crate::{
     store_pack,
 };
 
-/// Every command once, every field set to something that tells it apart.
+/// Returns every command once, with a distinctive value in every field.
 pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     let ann = session("ann", "tab-1");
     let socket = || "sock-17".parse().unwrap();
@@ -194,7 +194,7 @@ pub(crate) fn entries() -> Vec<(&'static str, Entry)> {
     entries
 }
 
-/// The same of what came with behaviour level 4.
+/// Returns the entries for commands added in feature level 4.
 pub(crate) fn entries_of_level_4() -> Vec<(&'static str, Entry)> {
     let room: RoomId = "room-________________".parse().unwrap();
     let outcome = Outcome { winner: Some(Seat::A), reason: EndReason::Rules };

@@ -1,9 +1,9 @@
-//! The bytes of every command and of a snapshot, as released: they must decode for ever.
+//! Golden tests of the released encodings of all commands and snapshots, which must remain decodable.
 //!
-//! `testdata/` has one file for each format version; a file never changes once its version is
-//! released. `UPDATE_GOLDENFILES=1` writes those of a version that is still in the making.
+//! `testdata/` has one file per format version, and a file never changes once its version is released.
+//! `UPDATE_GOLDENFILES=1` writes the files of an unreleased version.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -58,7 +58,7 @@ fn bytes_of_released_commands_decode_to_equal_values() {
     }
 }
 
-/// What came with a later behaviour level has a file of its own: the older ones never change.
+/// Each later feature level has its own file, so that older files never change.
 fn files() -> [(&'static str, Vec<(&'static str, Entry)>); 6] {
     [
         ("entries-1.txt", entries()),
@@ -79,7 +79,7 @@ fn no_command_is_without_bytes() {
         .map(|proposal| std::mem::discriminant(&proposal.command))
         .map(|kind| format!("{kind:?}"))
         .collect();
-    // A new command changes this number, here and nowhere else.
+    // Update this number when adding a command. It appears nowhere else.
     assert_eq!(kinds.len(), 54);
 }
 
@@ -105,7 +105,7 @@ fn a_released_snapshot_decodes_to_an_equal_machine() {
     }
 }
 
-/// One of each version, and one with the records that came later.
+/// Returns a state for each snapshot version, and states with records added by later feature levels.
 fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 7] {
     [
         ("snapshot-1.txt", busy()),
@@ -118,7 +118,7 @@ fn snapshots() -> [(&'static str, (Machine, MemoryRecords)); 7] {
     ]
 }
 
-/// A studio's pack, another one that is not whole, and a battle whose rules have failed.
+/// Returns a state with a scripted pack, an incomplete pack, and a battle whose rules failed.
 fn studio() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 4, grace_ms: 0 };
     studio_with([up.into(), RaiseLevel { level: 4 }.into()], |room| {
@@ -126,7 +126,7 @@ fn studio() -> (Machine, MemoryRecords) {
     })
 }
 
-/// Two packs and a battle, between the given commands.
+/// Returns a state with two packs and a battle, applying `first` before and `last` after.
 fn studio_with(
     first: [Command; 2],
     last: impl FnOnce(RoomId) -> Vec<Command>,
@@ -172,7 +172,7 @@ fn studio_with(
     (machine, records)
 }
 
-/// A session with two sockets, which there can't be before behaviour level 3.
+/// Returns a state with a session that has two sockets, which requires feature level 3.
 fn doubled() -> (Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let open = |socket: &str| -> Command {
@@ -248,7 +248,7 @@ fn a_snapshot_of_a_newer_behaviour_level_is_refused() {
 
 const LIFETIMES: Lifetimes = Lifetimes { access_ms: 15_552_000_000, refresh_ms: 31_536_000_000 };
 
-/// A machine with something in every one of its parts.
+/// Returns a state with data in every part.
 fn busy() -> (Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let mut sequence = 0;
@@ -336,7 +336,7 @@ fn busy() -> (Machine, MemoryRecords) {
     (machine, records)
 }
 
-/// An account as a database has it.
+/// Returns an account as loaded from an external database.
 fn registered() -> Player {
     Player {
         id: player("ann"),

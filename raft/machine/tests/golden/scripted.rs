@@ -1,4 +1,4 @@
-//! Behaviour level 7: checkpoints, clock pauses and end reasons of scripted battles.
+//! Fixtures for feature level 7: checkpoints, clock pauses and end reasons of scripted battles.
 
 use serverv2_machine::{
     Blob, Command, Digest, EndBattle, EndBattleBecause, EndReason, Entry, Machine, MemoryRecords,
@@ -17,7 +17,7 @@ fn commands(room: RoomId) -> [(&'static str, Command); 3] {
     ]
 }
 
-/// Every command.
+/// Returns an entry for every command.
 pub(crate) fn entries_of_level_7() -> Vec<(&'static str, Entry)> {
     let named = |(number, (name, command))| {
         let proposals = vec![proposal(number, None, command)];
@@ -26,7 +26,7 @@ pub(crate) fn entries_of_level_7() -> Vec<(&'static str, Entry)> {
     (700..).zip(commands("room-________________".parse().unwrap())).map(named).collect()
 }
 
-/// A battle that was paused, has a checkpoint, and was ended by its rules.
+/// Returns a state with a battle that was paused, has a checkpoint, and was ended by its rules.
 pub(crate) fn scripted() -> (Machine, MemoryRecords) {
     let up = NodeUp { packs: Vec::new(), level: 7, grace_ms: 0 };
     studio_with([up.into(), RaiseLevel { level: 7 }.into()], |room| {

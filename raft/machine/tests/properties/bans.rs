@@ -1,4 +1,4 @@
-//! Bans, and players who are forgotten.
+//! Random steps and invariants for bans and player erasure.
 
 use proptest::prelude::*;
 use proptest::test_runner::TestCaseError;
@@ -7,10 +7,10 @@ use serverv2_machine::{
     WallTime,
 };
 
-/// Something about them.
+/// A step that adds or lifts a ban, or erases a player.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum BanStep {
-    /// A player, or the network from which some come.
+    /// Bans a player, or a network from which some sessions connect.
     Put {
         is_network: bool,
         for_ms: Option<u64>,
@@ -46,7 +46,7 @@ pub(crate) fn command(step: BanStep, player: PlayerId, now: u64) -> Command {
     }
 }
 
-/// Those that have no end are the ones that hold at any time.
+/// Checks that no connected session is permanently banned. Only permanent bans are active at every time.
 pub(crate) fn nobody_is_connected_who_is_banned(
     machine: &Machine,
     records: &MemoryRecords,
@@ -54,7 +54,7 @@ pub(crate) fn nobody_is_connected_who_is_banned(
     let (view, always) = (BansView::of(records), WallTime(u64::MAX));
     for (key, session) in machine.sessions() {
         let address = session.address.parse().ok();
-        prop_assert_eq!(view.find(key.player, address, always), None, "{} is here", key);
+        prop_assert_eq!(view.find(key.player, address, always), None, "{} is connected although banned", key);
     }
     Ok(())
 }

@@ -1,5 +1,5 @@
-//! Random steps about verification codes, and what a naive reader of the log expects of each: it keeps
-//! every code that was ever made and looks through all of them.
+//! Random steps for verification codes, and a naive reference model that predicts their results. The model keeps every
+//! code ever created and scans them all.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use serverv2_machine::{
     UnbindEmail,
 };
 
-/// One step; numbers choose among the few things there are.
+/// One step. Its numbers select from small fixed sets of values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CodeStep {
     pub(crate) what: u8,
@@ -34,7 +34,7 @@ pub(crate) fn step() -> impl Strategy<Value = CodeStep> {
     )
 }
 
-/// The step as a command about this player.
+/// Converts the step to a command for this player.
 pub(crate) fn command(step: CodeStep, player: PlayerId) -> Command {
     let purpose = if step.purpose { Purpose::Bind } else { Purpose::Recover };
     let email = email(step.email);
@@ -57,7 +57,7 @@ pub(crate) fn command(step: CodeStep, player: PlayerId) -> Command {
     }
 }
 
-/// Two of them are the same to most who take mail, and one is as long as may be.
+/// Returns one of four email addresses. Two differ only in case, and one has the maximum length.
 fn email(number: u8) -> Email {
     let long = format!("{}@x.co", "l".repeat(EMAIL_LEN_MAX - 5));
     ["a@x.co", "A@x.co", "b@x.co", &long][usize::from(number)].parse().unwrap()
@@ -70,7 +70,7 @@ struct Made {
     used: bool,
 }
 
-/// Every code that was ever made, and who has which address.
+/// Reference model: every code ever created, and each player's bound email address.
 #[derive(Default)]
 pub(crate) struct Reader {
     made: Vec<Made>,
@@ -78,7 +78,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// What the machine said to a command that it saw for the first time.
+    /// Checks the state machine's result for a newly applied command against the model.
     pub(crate) fn follow(
         &mut self,
         now: LogTime,
@@ -96,7 +96,7 @@ impl Reader {
                 None if records.player(c.player).is_none() => Err(Rejection::PlayerUnknown),
                 None => Err(Rejection::EmailUnbound),
             },
-            // Step by step: with the last one his address is free.
+            // Erasure takes several steps, and the last one releases the email address.
             Command::ErasePlayer(c) => {
                 if let Ok(Reply::Swept(Swept { next: None, .. })) = outcome {
                     self.bound.remove(&c.player);
@@ -117,7 +117,7 @@ impl Reader {
             prop_assert_eq!(player.email_bound.is_some(), email.is_some());
         }
         let kept = records.all().filter(|(key, _)| key[0] == b'e').count();
-        prop_assert_eq!(kept, self.bound.len(), "an address that is free leaves nothing behind");
+        prop_assert_eq!(kept, self.bound.len(), "a released email address must leave no record");
         for number in 0..4 {
             let email = email(number);
             let owner = records.player_by_email(&email).map(|player| player.id);
@@ -161,7 +161,7 @@ impl Reader {
         Ok(())
     }
 
-    /// How many of these were made since the window opened in which we are.
+    /// Returns the number of matching codes created in the current window.
     fn in_window(&self, now: LogTime, counts: impl Fn(&CreateCode) -> bool) -> u32 {
         let mut window = (LogTime(0), 0);
         for made in self.made.iter().filter(|made| counts(&made.of)) {
