@@ -1,8 +1,8 @@
-//! `/console/`: the page on which operators watch and steer a cluster.
+//! `/console/`: the web page on which operators monitor and manage a cluster.
 //!
-//! The page is `web/console/`. What it shows and does is `operator`, behind a pass: a text that `serverv2 console` has
-//! signed, or the access token of a player who is an admin. Viewers look, operators act as well. A pass comes in a
-//! header alone, so that no other page can act by a browser that has one.
+//! The page's files are in `web/console/`, and its API is in `operator`. The API requires a console token signed by
+//! `serverv2 console`, or the access token of an admin. Viewers have read-only access; operators can also perform
+//! actions. The token is only accepted in a header, which prevents cross-site request forgery.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,32 +27,32 @@ use crate::system::random;
 use crate::text::time::zulu;
 use crate::web;
 
-/// Connections at once where the console has a port of its own.
+/// Maximum number of concurrent connections when the console has its own port.
 pub(crate) const CONNECTIONS_MAX: usize = 256;
-/// How long one of them may be idle.
+/// Idle timeout for such a connection.
 const IDLE_MAX: Duration = Duration::from_secs(120);
-/// Time in which its client must take something of an answer.
+/// Timeout for a client that stops reading a response.
 const STALL_MAX: Duration = Duration::from_secs(30);
 
-/// Who asks, and what he may.
+/// The authenticated console user and their role.
 #[derive(Clone, Debug)]
 struct Visitor {
     role: Role,
     name: Arc<str>,
-    /// Seconds since 1970.
+    /// Expiry of the console token, in seconds since the Unix epoch.
     until_s: Option<u64>,
 }
 
-/// The page and what it asks for.
+/// Returns the routes of the page and its API.
 pub(crate) fn router(desk: &Desk) -> Router {
     let api = operator::views(desk.clone())
         .merge(operator::deeds(desk.clone()).layer(from_fn(only_operators)))
         .route("/v1/me", get(me).with_state(desk.clone()))
-        // No fallback: the route of the page's files would come before it.
+        // A fallback would not work here: the route for the page's files would take precedence.
         .route(
             "/{*unknown}",
             any(async || {
-                refused(StatusCode::NOT_FOUND, "UNKNOWN_COMMAND", "there is no such thing")
+                refused(StatusCode::NOT_FOUND, "UNKNOWN_COMMAND", "unknown API route")
             }),
         )
         .layer(from_fn_with_state(desk.clone(), admit));
@@ -63,7 +63,7 @@ pub(crate) fn router(desk: &Desk) -> Router {
         .route("/console/{*file}", get(async |Path(file): Path<String>| page(&file)))
 }
 
-/// Serves it on a port of its own, for ever.
+/// Serves the console on its own port. Never returns.
 pub(crate) async fn serve(listener: TcpListener, desk: Desk) {
     let service = router(&desk).route("/web/{*file}", get(web::shared));
     let service = service.route("/", get(async || Redirect::temporary("console/")));
@@ -80,12 +80,12 @@ fn refused(status: StatusCode, code: &str, text: &str) -> Refusal {
     Refusal::new(code, text).with_status(status)
 }
 
-/// Lets in who has a pass, and says to the rest who that is.
+/// Middleware that authenticates the request and adds the user to its extensions.
 async fn admit(State(desk): State<Desk>, mut request: Request, next: Next) -> Response {
     let header = request.headers().get(AUTHORIZATION).and_then(|value| value.to_str().ok());
     let Some(text) = header.and_then(|value| value.split_whitespace().nth(1)) else {
         let text =
-            "a pass is needed: `serverv2 console`, given on the machine of a node, prints one";
+            "a console token is required: run `serverv2 console` on a node's host to get one";
         return refused(StatusCode::UNAUTHORIZED, "TOKEN_MISSING", text).into_response();
     };
     let visitor = match desk.app.tokens.pass(text, random::wall_ms()) {
@@ -98,7 +98,7 @@ async fn admit(State(desk): State<Desk>, mut request: Request, next: Next) -> Re
         }
     };
     let Some(visitor) = visitor else {
-        let text = "this pass is not valid, or has expired: `serverv2 console` prints a new one";
+        let text = "the console token is invalid or has expired: run `serverv2 console` to get a new one";
         return refused(StatusCode::UNAUTHORIZED, "TOKEN_INVALID", text).into_response();
     };
     let extensions = request.extensions_mut();
@@ -115,11 +115,11 @@ async fn only_operators(
     if visitor.role == Role::Operator {
         return next.run(request).await;
     }
-    let text = "this pass is for looking only: `serverv2 console` prints one for operators";
+    let text = "this console token is read-only: run `serverv2 console` to get an operator token";
     refused(StatusCode::FORBIDDEN, "OPERATOR_REQUIRED", text).into_response()
 }
 
-/// Who is asked, and by whom.
+/// Response of `/v1/me`: the current user and the node that serves them.
 #[derive(Serialize)]
 struct Me<'a> {
     role: Role,

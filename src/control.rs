@@ -1,13 +1,14 @@
-//! The control socket: how an operator's commands reach a running node.
+//! The control socket, through which operator commands reach a running node.
 //!
-//! Each node listens on [`SOCKET`] in its data folder as soon as that is its own, and answers HTTP with JSON there
-//! (`control/routes.rs`, and `control/starting.rs` until it serves); `serverv2 drain`, `cluster …` and the like are its clients (`control/client.rs`). It
-//! needs no secret: who may use the node's folder may operate the node, and nobody else can. The socket
-//! belongs to the process's user alone (mode 0600), callers of other users but root are turned away, and
-//! nothing of it is to be had over TCP.
+//! As soon as a node has locked its data directory, it listens on [`SOCKET`] there and serves JSON over HTTP
+//! (`control/starting.rs` during startup, then `control/routes.rs`). Commands such as `serverv2 drain` and `serverv2
+//! cluster …` are its clients (`control/client.rs`).
 //!
-//! The folder's lock has one owner, so whatever stands at the path when a node starts is left over from a dead
-//! process and is replaced. A node whose socket can't be made serves without it and says so.
+//! No secret is needed, because access is controlled by file permissions. The socket has mode 0600, connections from
+//! users other than the process's own and root are rejected, and it is not exposed over TCP.
+//!
+//! Only one process can hold the directory's lock, so any file at the socket's path at startup was left by a dead
+//! process and is replaced. If the socket cannot be created, the node logs a warning and serves without it.
 
 use std::ffi::OsStr;
 use std::fs::{File, Permissions};
@@ -44,28 +45,29 @@ pub(crate) use routes::{
 };
 pub(crate) use starting::starting_router;
 
-/// Name of the socket in the data folder.
+/// File name of the socket in the data directory.
 pub(crate) const SOCKET: &str = "control.sock";
-/// What it is called until its permissions are set.
+/// Temporary name of the socket until its permissions are set.
 const UNFINISHED: &str = "control.new";
-/// Bytes of a path that fit into a Unix address.
+/// Maximum length of a Unix socket path, in bytes.
 const ADDRESS_BYTES_MAX: usize = 107;
-/// Callers at once; further ones wait.
+/// Maximum number of concurrent clients. Further clients wait.
 pub(crate) const CALLERS_MAX: usize = 16;
-/// Time for a caller to begin.
+/// Timeout for a client to start sending its first request.
 const FIRST_PATIENCE: Duration = Duration::from_secs(10);
-/// Time for which he may do nothing afterwards: more than a node needs to end, since who drains it waits for that.
+/// Idle timeout for a client. It is longer than a node's shutdown, because `drain` keeps its connection open to wait
+/// for that.
 const IDLE_MAX: Duration = Duration::from_secs(300);
-/// Time in which he must take something of an answer: a backup is written to a disk that may be slow.
+/// Timeout for a client that stops reading a response. It is generous because a backup may be written to a slow disk.
 const STALL_MAX: Duration = Duration::from_secs(60);
-/// A Unix socket has none.
+/// Placeholder, because clients of a Unix socket have no IP address.
 const NO_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::UNSPECIFIED), 0);
-/// Time for the last answers when the process ends.
+/// Timeout for sending in-flight responses at shutdown.
 const LAST_ANSWERS: Duration = Duration::from_secs(2);
-/// Pause after a failed accept.
+/// Delay after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Those who are connected, so that each has his answer before the process ends.
+/// Tracks the connected clients, so that each receives its response before the process exits.
 #[derive(Clone)]
 pub(crate) struct Callers {
     places: Arc<Semaphore>,
@@ -77,26 +79,26 @@ impl Callers {
         Self { places: Arc::new(Semaphore::new(CALLERS_MAX)), leaving: CancellationToken::new() }
     }
 
-    /// Ends each connection after the answer that is due on it, when no more are accepted.
+    /// Closes each connection after its in-flight response. Call this once no more connections are accepted.
     pub(crate) async fn dismiss(&self) {
         self.leaving.cancel();
         let all = u32::try_from(CALLERS_MAX).unwrap_or(u32::MAX);
         if timeout(LAST_ANSWERS, self.places.acquire_many(all)).await.is_err() {
-            debug!("a command is cut off by the end of this process");
+            debug!("a control command was interrupted by process exit");
         }
     }
 }
 
-/// The listening socket. Its file goes with it.
+/// The listening control socket. Its file is removed on drop.
 pub(crate) struct ControlSocket {
     listener: UnixListener,
     path: PathBuf,
-    /// Device and inode of that file: in its place may soon be the next process's.
+    /// Device and inode of the socket file, to avoid removing a file that the next process has put in its place.
     file: (u64, u64),
 }
 
 impl ControlSocket {
-    /// Listens in the folder of this node, which must be locked by this process.
+    /// Binds the socket in the node's data directory, which this process must have locked.
     pub(crate) fn bind(folder: &Path) -> io::Result<Self> {
         let (unfinished, path) = (folder.join(UNFINISHED), folder.join(SOCKET));
         match std::fs::remove_file(&unfinished) {
@@ -107,13 +109,14 @@ impl ControlSocket {
         let listener = UnixListener::bind(address.path())?;
         std::fs::set_permissions(&unfinished, Permissions::from_mode(0o600))?;
         let file = identity(&unfinished)?;
-        // Takes the place of what a dead process left there.
+        // Replaces any socket left by a dead process.
         std::fs::rename(&unfinished, &path)?;
         Ok(Self { listener, path, file })
     }
 
-    /// Answers for as long as the future is polled, each caller by the newest routes. Connections outlive it, until
-    /// [`Callers::dismiss`]: who waits for the end of this process sees it by the end of his own.
+    /// Accepts connections for as long as the future is polled, and serves each with the latest routes. Connections
+    /// outlive the future, until [`Callers::dismiss`]: a client detects the exit of this process by its connection
+    /// closing.
     pub(crate) async fn serve(
         self,
         routes: watch::Receiver<Router>,
@@ -132,7 +135,7 @@ impl ControlSocket {
                     });
                 }
                 Err(error) => {
-                    seldom!(warn, error; %error, "a command could not be accepted");
+                    seldom!(warn, error; %error, "failed to accept a control connection");
                     sleep(ACCEPT_PAUSE).await;
                 }
             }
@@ -143,7 +146,7 @@ impl ControlSocket {
 impl Drop for ControlSocket {
     fn drop(&mut self) {
         if identity(&self.path).is_ok_and(|file| file == self.file) {
-            // If it is gone already, so much the better.
+            // The file may already be gone.
             let _ = std::fs::remove_file(&self.path);
         }
     }
@@ -154,7 +157,7 @@ fn identity(path: &Path) -> io::Result<(u64, u64)> {
     Ok((about.dev(), about.ino()))
 }
 
-/// One caller's connection, until it ends.
+/// Serves one client connection until it closes.
 async fn answer(
     stream: UnixStream,
     routes: Router,
@@ -165,15 +168,15 @@ async fn answer(
         Ok(0) => {}
         Ok(uid) if uid == geteuid().as_raw() => {}
         Ok(uid) => {
-            seldom!(warn, uid; uid, "a command of another user is not heard");
+            seldom!(warn, uid; uid, "rejected a control connection from another user");
             return;
         }
-        Err(error) => return debug!(%error, "a caller left before it was heard"),
+        Err(error) => return debug!(%error, "a control client disconnected before its credentials were read"),
     }
-    // Who is stopped at his terminal keeps nobody else from operating the node.
+    // A client that is suspended in its terminal must not block other clients.
     let heard = timeout(FIRST_PATIENCE, stream.readable());
     if !matches!(leaving.run_until_cancelled(heard).await, Some(Ok(_))) {
-        return debug!("a caller who said nothing is not waited for");
+        return debug!("closed a control connection that sent no request");
     }
     if let Some(stream) = callers.admit(stream, NO_ADDRESS) {
         let handle = stream.connection().clone();
@@ -181,8 +184,8 @@ async fn answer(
     }
 }
 
-/// A path to a socket that fits into an address. A folder's path may be too long for that; then the
-/// folder is opened, and the way goes through its descriptor for as long as this lives.
+/// A socket path that fits in a Unix socket address. If the directory's path is too long, the directory is opened and
+/// the path goes through its file descriptor, which stays open for the lifetime of this value.
 struct Address {
     path: PathBuf,
     _folder: Option<File>,

@@ -1,4 +1,4 @@
-//! What wins, what is refused, and in which words.
+//! Tests for the precedence of sources, validation and error messages.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -12,7 +12,7 @@ mod page;
 mod ranges;
 mod secrets;
 
-/// Loads from flags, environment and file text.
+/// Loads settings from the given flags, environment and file contents.
 fn with(
     mode: Mode,
     flags: &[(&'static str, &str)],
@@ -42,7 +42,7 @@ fn refusal(
     env: &[(&str, &str)],
     file: Option<&str>,
 ) -> String {
-    with(mode, flags, env, file).expect_err("the settings are refused").to_string()
+    with(mode, flags, env, file).expect_err("the settings are rejected").to_string()
 }
 
 const SECRETS: [(&str, &str); 2] =
@@ -100,11 +100,11 @@ fn a_bad_value_is_refused_with_its_name_its_value_and_what_is_allowed() {
         ("TURN_TIME_LIMIT", "0", "(seconds)"),
         ("EMAIL_PROVIDER", "sendgrid", "Amazon SES have SMTP relays"),
         ("EMAIL_PROVIDER", "ses", "console or smtp"),
-        ("EMAIL_FROM", "nobody", "an e-mail address"),
+        ("EMAIL_FROM", "nobody", "an email address"),
         ("EMAIL_FROM_NAME", "x".repeat(65).leak(), "1 to 64 characters"),
         ("SMTP_PORT", "0", "a whole number from 1 to 65535"),
         ("SMTP_SECURE", "yes", "true or false"),
-        ("EMAIL_CODES_PER_ADDRESS", "-1", "0: no limit"),
+        ("EMAIL_CODES_PER_ADDRESS", "-1", "0 means no limit"),
         ("LOG_FORMAT", "xml", "pretty or json"),
         ("LOG_LEVEL", "verbose", "off, error, warn, info, debug, trace"),
     ];

@@ -1,4 +1,4 @@
-//! Settings of traces, under the names that all programs with OpenTelemetry have.
+//! Tracing settings, under the standard OpenTelemetry variable names.
 
 use hyper::Uri;
 use hyper::header::{HeaderName, HeaderValue};
@@ -6,41 +6,42 @@ use hyper::header::{HeaderName, HeaderValue};
 use super::Secret;
 use super::setting::NotAllowed;
 
-/// Everything about traces.
+/// Tracing settings.
 #[derive(Clone, Debug, Default)]
 pub struct TraceSettings {
-    /// The collector; traces go to `/v1/traces` there.
+    /// Base URL of the collector. Traces are sent to its `/v1/traces`.
     pub endpoint: Option<Uri>,
-    /// The same for traces alone, with its whole path.
+    /// Full URL for traces. Overrides `endpoint`.
     pub traces_endpoint: Option<Uri>,
-    /// `name=value` between commas.
+    /// Request headers, as comma-separated `name=value` pairs.
     pub headers: Option<Secret>,
-    /// What the service is called.
+    /// The service name.
     pub service: Option<String>,
-    /// Further `name=value`.
+    /// Additional resource attributes.
     pub resource: Vec<(String, String)>,
-    /// Which requests are traced.
+    /// The sampler that selects the requests to trace.
     pub sampler: Sampler,
-    /// What the sampler is told.
+    /// The sampler's argument: the fraction of requests to trace.
     pub ratio: Option<f64>,
-    /// Whether there are none, whatever else is set.
+    /// Whether tracing is disabled, regardless of the other settings.
     pub disabled: bool,
 }
 
-/// A way to choose requests.
+/// Strategy for selecting the requests to trace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Sampler {
-    /// All of them.
+    /// Trace all requests.
     #[default]
     All,
-    /// None.
+    /// Trace no requests.
     Nothing,
-    /// A part of them.
+    /// Trace a fraction of the requests.
     Part,
 }
 
 impl Sampler {
-    /// By its name in OpenTelemetry. An event has no parent, so what those go by counts.
+    /// Parses an OpenTelemetry sampler name. Events have no parent span, so a `parentbased_` sampler behaves like its
+    /// root sampler.
     pub(super) fn parse(text: &str) -> Option<Self> {
         match text.strip_prefix("parentbased_").unwrap_or(text) {
             "always_on" => Some(Self::All),
@@ -52,14 +53,14 @@ impl Sampler {
 }
 
 impl TraceSettings {
-    /// Where they are sent, with which headers; `None`: nowhere.
+    /// Returns the URL to send traces to and the request headers, or `None` if tracing is disabled.
     pub(crate) fn collector(&self) -> Option<(Uri, Vec<(HeaderName, HeaderValue)>)> {
         if self.disabled || self.sampler == Sampler::Nothing {
             return None;
         }
         let address = match (&self.traces_endpoint, &self.endpoint) {
             (Some(own), _) => own.clone(),
-            // The whole path is given where only its beginning is asked for, too.
+            // Tolerate a base URL that already ends in `/v1/traces`.
             (None, Some(all)) => {
                 let all = all.to_string();
                 let all = all.trim_end_matches('/').trim_end_matches("/v1/traces");
@@ -72,25 +73,25 @@ impl TraceSettings {
         Some((address, headers.collect()))
     }
 
-    /// How large a part of the requests is traced.
+    /// Returns the fraction of requests to trace.
     pub(crate) fn ratio(&self) -> f64 {
         if self.sampler == Sampler::Part { self.ratio.unwrap_or(1.0) } else { 1.0 }
     }
 
-    /// What the service is called.
+    /// Returns the service name.
     pub(crate) fn service_name(&self) -> &str {
         self.service.as_deref().unwrap_or("serverv2")
     }
 }
 
-/// An address with a host.
+/// Parses an HTTP or HTTPS URL that has a host.
 pub(super) fn address(text: &str) -> Option<Uri> {
     let address: Uri = text.parse().ok()?;
     let is_http = matches!(address.scheme_str(), Some("http" | "https"));
     (is_http && address.host().is_some_and(|host| !host.is_empty())).then_some(address)
 }
 
-/// `name=value,name=value`, the values encoded as in addresses.
+/// Parses `name=value,name=value` with percent-encoded values.
 pub(super) fn headers(text: &str) -> Option<Vec<(HeaderName, HeaderValue)>> {
     let header = |part: &str| {
         let (name, value) = pair(part)?;
@@ -99,7 +100,7 @@ pub(super) fn headers(text: &str) -> Option<Vec<(HeaderName, HeaderValue)>> {
     text.split(',').filter(|part| !part.trim().is_empty()).map(header).collect()
 }
 
-/// The same of attributes.
+/// Parses resource attributes, given as `name=value` with percent-encoded values.
 pub(super) fn attributes(parts: &[&str]) -> Result<Vec<(String, String)>, NotAllowed> {
     parts.iter().map(|part| pair(part).ok_or_else(|| NotAllowed::part(part))).collect()
 }

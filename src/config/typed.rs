@@ -1,15 +1,15 @@
-//! Values as people type them and as programs hand them on: with blanks, line ends and quotes around them.
+//! Normalisation of raw values, which may be surrounded by whitespace, line endings or quotes.
 //!
-//! A shell, systemd and Compose take the quotes of an environment file off; `docker run --env-file` and
-//! Kubernetes do not, and files from Windows leave a carriage return behind. None of that is meant.
+//! Shells, systemd and Compose strip the quotes in an environment file, but `docker run --env-file` and Kubernetes do
+//! not. Files from Windows leave a trailing carriage return. None of these characters is intended as part of the value.
 
-/// Quotes that belong together; word processors make the curved ones.
+/// Pairs of opening and closing quotes. The curly ones come from word processors.
 const QUOTES: [(char, char); 4] = [('"', '"'), ('\'', '\''), ('“', '”'), ('‘', '’')];
 
-/// A byte order mark.
+/// The byte order mark.
 pub(super) const MARK: char = '\u{feff}';
 
-/// What nobody sees.
+/// Returns whether a character is whitespace or otherwise invisible.
 fn is_blank(c: char) -> bool {
     c.is_whitespace() || c.is_control() || matches!(c, MARK | '\u{200b}')
 }
@@ -18,7 +18,7 @@ fn is_quote(c: char) -> bool {
     QUOTES.iter().any(|(open, close)| c == *open || c == *close)
 }
 
-/// A text without the blanks and quotes around it.
+/// Strips surrounding whitespace and quotes.
 pub(super) fn bare(text: &str) -> &str {
     let mut bare = text.trim_matches(is_blank);
     while let Some(inner) = unquoted(bare) {
@@ -27,14 +27,14 @@ pub(super) fn bare(text: &str) -> &str {
     bare
 }
 
-/// A secret without what was never meant to be a part of it: blanks around it, and the mark with which Windows begins a
-/// file. That of the cluster keeps its mark: all nodes must have the same one, and earlier versions keep it.
+/// Strips surrounding whitespace and a byte order mark from a secret. `CLUSTER_SECRET` keeps its mark, because all
+/// nodes must have the same secret and earlier versions keep the mark.
 pub(super) fn secret<'a>(name: &str, text: &'a str) -> &'a str {
     let keeps_mark = name == "CLUSTER_SECRET";
     text.trim_matches(|c: char| c.is_whitespace() || c == MARK && !keeps_mark)
 }
 
-/// What stands in one pair of quotes.
+/// Returns the contents of `text` if it is enclosed in one pair of quotes.
 fn unquoted(text: &str) -> Option<&str> {
     QUOTES.iter().find_map(|(open, close)| {
         let inner = text.strip_prefix(*open)?.strip_suffix(*close)?;
@@ -42,7 +42,7 @@ fn unquoted(text: &str) -> Option<&str> {
     })
 }
 
-/// A list without the blanks around its signs of equality: `1 = host:port` is one part.
+/// Removes whitespace around `=`, so that `1 = host:port` is a single list item.
 pub(super) fn closed_up(text: &str) -> String {
     let sides: Vec<&str> = text.split('=').collect();
     let last = sides.len() - 1;
@@ -53,17 +53,16 @@ pub(super) fn closed_up(text: &str) -> String {
     closed.collect::<Vec<_>>().join("=")
 }
 
-/// Whether all of a text stands in quotes.
+/// Returns whether the whole string is enclosed in quotes.
 pub(super) fn is_quoted(text: &str) -> bool {
     unquoted(text).is_some()
 }
 
-/// The parts of a list, whatever stands between them: commas, semicolons, blanks or line ends. None of our lists
-/// has parts with one of these in them.
+/// Splits a list on commas, semicolons, whitespace or line endings. No list setting has items that contain these.
 pub(super) fn parts(text: &str) -> Vec<&str> {
     let is_between = |c| is_blank(c) || matches!(c, ',' | ';' | '，' | '；' | '、');
     let text = text.trim_matches(is_blank);
-    // As programs print a list: ["a", "b"].
+    // Also accept a JSON-style array: `["a", "b"]`.
     let printed = text.strip_prefix('[').and_then(|text| text.strip_suffix(']'));
     let text = printed.filter(|text| text.trim().starts_with(is_quote)).unwrap_or(text);
     text.split(is_between)
@@ -72,28 +71,28 @@ pub(super) fn parts(text: &str) -> Vec<&str> {
         .collect()
 }
 
-/// Whether a text came as bytes that are none in UTF-8.
+/// Returns whether the string was decoded from invalid UTF-8.
 pub(super) fn is_garbled(text: &str) -> bool {
     text.contains(char::REPLACEMENT_CHARACTER)
 }
 
-/// What is odd about a text and can't be seen where it is hidden.
+/// Describes an anomaly in a value that would go unnoticed if the value is redacted.
 pub(super) fn oddity(text: &str) -> Option<&'static str> {
     let seen = text.trim_matches(is_blank);
     if is_garbled(text) {
-        Some("in another encoding than UTF-8")
+        Some("not valid UTF-8")
     } else if unquoted(seen).is_some() {
         Some("in quotes")
     } else if seen.starts_with(is_quote) || seen.ends_with(is_quote) {
         Some("with a quotation mark at one end")
     } else if text.starts_with(MARK) {
-        Some("with a byte order mark before it")
+        Some("with a leading byte order mark")
     } else if text.ends_with('\r') {
-        Some("with a carriage return at its end")
+        Some("with a trailing carriage return")
     } else if seen.len() < text.len() {
-        Some("with blanks around it")
+        Some("with surrounding whitespace")
     } else if seen.contains(is_blank) {
-        Some("with blanks in it")
+        Some("containing whitespace")
     } else {
         None
     }
@@ -152,11 +151,11 @@ mod tests {
             ("\"secret\"", Some("in quotes")),
             ("\"secret\"\r", Some("in quotes")),
             ("'secret", Some("with a quotation mark at one end")),
-            ("secret\r", Some("with a carriage return at its end")),
-            ("\u{feff}secret\r", Some("with a byte order mark before it")),
-            ("secr\u{fffd}t", Some("in another encoding than UTF-8")),
-            ("secret ", Some("with blanks around it")),
-            ("two words", Some("with blanks in it")),
+            ("secret\r", Some("with a trailing carriage return")),
+            ("\u{feff}secret\r", Some("with a leading byte order mark")),
+            ("secr\u{fffd}t", Some("not valid UTF-8")),
+            ("secret ", Some("with surrounding whitespace")),
+            ("two words", Some("containing whitespace")),
         ] {
             assert_eq!(oddity(text), said, "{text:?}");
         }

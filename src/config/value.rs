@@ -1,4 +1,4 @@
-//! Types of setting values that need more than a number or a text.
+//! Types and parsers for setting values that are more than a number or a string.
 
 use std::collections::BTreeMap;
 
@@ -8,17 +8,17 @@ use super::origin;
 use super::setting::NotAllowed;
 use crate::events::Event;
 
-/// How log lines look.
+/// Format of log lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogFormat {
-    /// For people.
+    /// Human-readable text.
     Pretty,
-    /// One JSON object a line, for collectors.
+    /// One JSON object per line, for log collectors.
     Json,
 }
 
-/// Whether this text is a log filter: levels, or `target=level`, between commas. Stricter than the
-/// library, which takes a misspelt level for the name of a target.
+/// Returns whether `text` is a valid log filter: comma-separated levels or `target=level` directives. Stricter than the
+/// library, which treats a misspelt level as a target name.
 pub(super) fn is_filter(text: &str) -> bool {
     const LEVELS: [&str; 6] = ["off", "error", "warn", "info", "debug", "trace"];
     let part_fine = |part: &str| {
@@ -28,12 +28,12 @@ pub(super) fn is_filter(text: &str) -> bool {
     text.split(',').all(part_fine) && EnvFilter::builder().parse(text).is_ok()
 }
 
-/// Origins as browsers write them.
+/// Parses a list of origins and normalises them as browsers do.
 pub(super) fn origins(parts: &[&str]) -> Result<Vec<String>, NotAllowed> {
     parts.iter().map(|part| origin(part).ok_or_else(|| NotAllowed::part(part))).collect()
 }
 
-/// A word that stands in names of nodes and clusters, in file names and on dashboards.
+/// Returns whether `text` is a valid node or cluster name. These names appear in file names and on dashboards.
 pub(super) fn is_label(text: &str) -> bool {
     (1..=LABEL_LEN_MAX).contains(&text.len())
         && text.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
@@ -41,10 +41,10 @@ pub(super) fn is_label(text: &str) -> bool {
 
 const LABEL_LEN_MAX: usize = 64;
 
-/// Nodes in one list.
+/// Maximum number of nodes in `PEERS`.
 const PEERS_MAX: usize = 7;
 
-/// Nodes and their addresses, `1=host:port`, each node once.
+/// Parses a list of `1=host:port` items with distinct node ids.
 pub(super) fn peers(parts: &[&str]) -> Result<BTreeMap<u64, String>, NotAllowed> {
     let mut peers = BTreeMap::new();
     for part in parts {
@@ -64,7 +64,7 @@ fn peer(text: &str) -> Option<(u64, &str)> {
     (!host.is_empty() && port > 0).then_some((id, address))
 }
 
-/// Events of clients, in any case, each with how many of it may come in a second.
+/// Parses a list of client event names (case-insensitive), each with a rate limit per second.
 pub(super) fn event_limits(parts: &[&str]) -> Result<Vec<(Event, u32)>, NotAllowed> {
     let read = |part: &str| {
         let (name, rate) = part.split_once(['=', ':'])?;

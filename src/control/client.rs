@@ -1,4 +1,4 @@
-//! The asking end: one connection to the node that serves with a data folder.
+//! Client for the control socket of the node that runs in a given data directory.
 
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::MetadataExt as _;
@@ -24,28 +24,28 @@ use super::{Address, SOCKET};
 use crate::operator::Refusal;
 use crate::system::user::operator;
 
-/// Time to connect: a node that hangs must not hang the command.
+/// Connect timeout, so that a hung node does not hang the command.
 const CONNECT_PATIENCE: Duration = Duration::from_secs(5);
-/// Pause between two looks at a process that ends.
+/// Interval for polling whether a process has exited.
 const END_PAUSE: Duration = Duration::from_millis(10);
-/// Largest answer, bytes.
+/// Maximum response size, in bytes.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// Why a command has no success.
+/// Error returned by a control command.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ControlError {
-    #[error("no node serves with the data folder {}: {}", .0.display(), nobody(.0))]
+    #[error("no node is running in the data directory {}: {}", .0.display(), nobody(.0))]
     Nobody(PathBuf),
-    /// Nobody, but others run below it.
+    /// No node runs in the directory itself, but some run in its subdirectories.
     #[error(
-        "no node serves with the data folder {} itself. Say which one you mean, of those that run below it:{}",
+        "no node is running in the data directory {} itself. Choose one of the nodes in its subdirectories:{}",
         .0.display(),
         choice(.1)
     )]
     Others(PathBuf, Vec<PathBuf>),
     #[error(
-        "the node of the data folder {} can be operated only by the user that runs it: give the command as {}, or \
-         as root",
+        "the node in the data directory {} can only be operated by the user that runs it: run the command as {}, \
+         or as root",
         .0.display(),
         owner(.0)
     )]
@@ -53,30 +53,30 @@ pub(crate) enum ControlError {
     #[error("{0}")]
     Broken(String),
     #[error(
-        "the node did not answer within {} s: whether it did it is not known. Look at `serverv2 cluster status`; if \
-         that has no answer either, the node hangs: its log may say why, and killing it ({}) and starting it again \
-         loses nothing that was acknowledged",
+        "the node did not respond within {} s, so the command may or may not have taken effect. Check `serverv2 \
+         cluster status`. If that also times out, the node is hung: check its logs for the cause. Killing it ({}) \
+         and restarting it loses no acknowledged data",
         .0.as_secs(),
         kill(.1)
     )]
     Late(Duration, Option<i32>),
-    /// It has another state.
+    /// The node is in a state other than ready.
     #[error("node {0} is {1}{reasons}", reasons = reasons(.2))]
     NotReady(u64, String, Vec<String>),
-    /// The node says why not.
+    /// The node rejected the command.
     #[error("{} ({})", .0.message, .0.code)]
     Refused(Refusal),
 }
 
-/// Why nobody serves there, as far as the folder shows it, and what to do.
+/// Explains why no node is running in the directory and what to do, based on the directory's state.
 fn nobody(folder: &Path) -> &'static str {
     if !folder.exists() {
-        "there is no such folder. Name that of the node with --data-dir; a node says it when it is ready"
+        "the directory does not exist. Pass the node's directory with --data-dir; a node prints it when it is ready"
     } else if is_taken(folder) {
-        "a process has the folder and listens to no commands. It may be about to begin or to end: try again in a \
-         moment; else its log says why there is no control socket, and signals reach it"
+        "a process has locked the directory but does not accept commands. It may be starting or stopping, so try \
+         again in a moment. Otherwise its logs explain why it has no control socket; signals still reach it"
     } else {
-        "no process has it. Start the node, or name the folder of another one with --data-dir"
+        "no process is using it. Start the node, or pass another node's directory with --data-dir"
     }
 }
 
@@ -94,19 +94,19 @@ fn kill(process: &Option<i32>) -> String {
 }
 
 fn reasons(reasons: &[String]) -> String {
-    reasons.iter().map(|reason| format!("\n  it waits: {reason}")).collect()
+    reasons.iter().map(|reason| format!("\n  waiting: {reason}")).collect()
 }
 
-/// A connection to a node.
+/// A connection to a node's control socket.
 pub(crate) struct Node {
     sender: SendRequest<Full<Bytes>>,
     connection: JoinHandle<()>,
-    /// Its process, if this one can see it.
+    /// The node's process id, if it is visible to this process.
     process: Option<i32>,
 }
 
 impl Node {
-    /// Finds the node that serves with this folder.
+    /// Connects to the node that runs in the given data directory.
     pub(crate) async fn of(folder: &Path) -> Result<Self, ControlError> {
         let failed = |error: io::Error| match error.kind() {
             ErrorKind::NotFound | ErrorKind::ConnectionRefused | ErrorKind::NotADirectory => {
@@ -114,7 +114,7 @@ impl Node {
             }
             ErrorKind::PermissionDenied => ControlError::Denied(folder.to_owned()),
             _ => ControlError::Broken(format!(
-                "the node of {} can't be reached: {error}; look at its log",
+                "cannot reach the node in {}: {error}; check its logs",
                 folder.display()
             )),
         };
@@ -125,12 +125,12 @@ impl Node {
         let process = stream.peer_cred().ok().and_then(|node| node.pid());
         let shaken = http1::handshake(TokioIo::new(stream)).await;
         let (sender, connection) = shaken.map_err(|error| broken(&error))?;
-        // How it ends, the request tells.
+        // Connection errors surface through the request.
         let connection = tokio::spawn(async move { drop(connection.await) });
         Ok(Self { sender, connection, process })
     }
 
-    /// Asks and reads the answer, within a time.
+    /// Sends a request and reads the response, with a timeout.
     pub(crate) async fn ask<T: DeserializeOwned>(
         &mut self,
         method: Method,
@@ -166,8 +166,8 @@ impl Node {
         serde_json::from_slice(&read(answer.into_body()).await?).map_err(|error| broken(&error))
     }
 
-    /// Asks for a file and writes it as it comes; `patience` is for its beginning and for each piece;
-    /// `far` is told how many bytes have come.
+    /// Downloads a file and writes it to `to` as it arrives. `patience` applies to the response head and to each chunk.
+    /// `far` is called with the number of bytes received so far.
     pub(crate) async fn download(
         &mut self,
         path: &str,
@@ -194,7 +194,7 @@ impl Node {
             if let Ok(bytes) = frame.map_err(|error| broken(&error))?.into_data() {
                 let full = |error| {
                     ControlError::Broken(format!(
-                        "write the file: {error}; make room, and ask again"
+                        "write the file: {error}; free up disk space and try again"
                     ))
                 };
                 to.write_all(&bytes).map_err(full)?;
@@ -204,7 +204,7 @@ impl Node {
         }
     }
 
-    /// Waits until the node's process has ended: its connections end with it, or a moment before.
+    /// Waits until the node's process has exited. Its connections close at exit or shortly before.
     pub(crate) async fn ended(&mut self) {
         let _ = (&mut self.connection).await;
         while self.process.is_some_and(is_running) {
@@ -218,7 +218,7 @@ async fn read(body: Incoming) -> Result<Bytes, ControlError> {
     Ok(body.map_err(|error| broken(&error))?.to_bytes())
 }
 
-/// Why the node did not do it.
+/// Converts an error response into a [`ControlError`].
 async fn refusal(answer: Response<Incoming>) -> ControlError {
     let status = answer.status();
     let body = match read(answer.into_body()).await {
@@ -229,7 +229,7 @@ async fn refusal(answer: Response<Incoming>) -> ControlError {
         |_| {
             let text = String::from_utf8_lossy(&body);
             ControlError::Broken(format!(
-                "the node answers {status}: {text}; it may be of another version, look at its log"
+                "the node responded with {status}: {text}; it may run a different version, check its logs"
             ))
         },
         ControlError::Refused,
@@ -238,12 +238,12 @@ async fn refusal(answer: Response<Incoming>) -> ControlError {
 
 fn broken(error: &dyn std::fmt::Display) -> ControlError {
     ControlError::Broken(format!(
-        "the node hung up before it had answered ({error}): whether it did it is not known. Look at its log and at \
-         `serverv2 cluster status`, and ask again"
+        "the node closed the connection before responding ({error}), so the command may or may not have taken \
+         effect. Check its logs and `serverv2 cluster status`, then try again"
     ))
 }
 
-/// Whether this process is there and not only waiting for its parent to take note of its end.
+/// Returns whether the process exists and is not a zombie.
 fn is_running(process: i32) -> bool {
     let state = std::fs::read_to_string(format!("/proc/{process}/stat"));
     state.is_ok_and(|state| {

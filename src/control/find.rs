@@ -1,4 +1,4 @@
-//! Which nodes run on this machine, by the sockets in their data folders.
+//! Discovers the nodes running on this host by the control sockets in their data directories.
 
 use std::fs::{self, File, TryLockError};
 use std::io::ErrorKind;
@@ -7,14 +7,14 @@ use std::path::{Path, PathBuf};
 
 use super::{Address, SOCKET};
 
-/// How deep below a folder others are looked for: `dev` uses `data/single`, `dev --nodes 3` `data/node-1`.
+/// Maximum search depth. `dev` uses `data/single`, and `dev --nodes 3` uses `data/node-1` and so on.
 const DEPTH_MAX: usize = 2;
-/// Folders that are looked at; who has more of them names one.
+/// Maximum number of directory entries to examine. With more than that, the user must specify the directory.
 const FOLDERS_MAX: usize = 1_000;
-/// The file that a running node keeps locked (`storage`).
+/// The file that a running node keeps locked (see `storage`).
 const LOCK: &str = "lock";
 
-/// The data folders below this one, itself not included, with which a node runs.
+/// Returns the subdirectories of `folder` in which a node is running.
 pub(crate) fn running_below(folder: &Path) -> Vec<PathBuf> {
     let mut found = Vec::new();
     let (mut level, mut seen) = (vec![folder.to_owned()], 0);
@@ -37,7 +37,7 @@ pub(crate) fn running_below(folder: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Whether somebody listens to commands there, if only to those of another user.
+/// Returns whether a node listens on the directory's control socket, even if this user may not connect to it.
 fn is_heard(folder: &Path) -> bool {
     let Ok(address) = Address::in_folder(folder, SOCKET) else { return false };
     match UnixStream::connect(address.path()) {
@@ -46,7 +46,7 @@ fn is_heard(folder: &Path) -> bool {
     }
 }
 
-/// Whether a process has the folder, though it does not listen.
+/// Returns whether a process holds the directory's lock.
 pub(crate) fn is_taken(folder: &Path) -> bool {
     let lock = File::open(folder.join(LOCK));
     lock.is_ok_and(|lock| matches!(lock.try_lock_shared(), Err(TryLockError::WouldBlock)))

@@ -1,4 +1,4 @@
-//! Settings of any content: refused by name, or taken.
+//! Fuzz tests: any value is either accepted or rejected with an error that names the setting.
 
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -7,7 +7,7 @@ use super::with;
 use crate::config::{Mode, SETTINGS};
 use crate::fuzz::{leaf, slipped, slips};
 
-/// What settings are made of.
+/// Fragments used to mutate the configuration file.
 const BITS: &[&str] = &[
     "=",
     "\"",
@@ -58,7 +58,7 @@ proptest! {
         let setting = &SETTINGS[at.index(SETTINGS.len())];
         if let Err(bad) = with(mode, &[(setting.name, &text)], &[], None) {
             let (told, name) = (bad.to_string(), setting.name);
-            // Some are other names of one, and in `run` another one may be missing.
+            // The `SUPABASE_*` settings are aliases, and in `run` mode the error may be about another, missing setting.
             let is_named = told.contains(name) || name.starts_with("SUPABASE");
             prop_assert!(mode == Mode::Run || is_named, "{name}={text:?}: {told}");
         }

@@ -1,4 +1,4 @@
-//! Values as environment files, shells and platforms hand them over.
+//! Tests for values as environment files, shells and platforms pass them.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -32,7 +32,7 @@ fn an_empty_value_counts_as_not_set_whatever_invisible_stands_in_it() {
             assert_eq!((settings.port, settings.redis.address.is_none()), (8102, true));
         }
     }
-    // The next source counts then.
+    // An empty value falls through to the next source.
     assert_eq!(
         with(Mode::Dev, &[("PORT", "")], &[("PORT", "\r")], Some("port = 3")).unwrap().port,
         3
@@ -70,7 +70,7 @@ fn a_refusal_of_what_is_hidden_names_its_quotes_and_blanks() {
     for (value, said) in [
         ("\"short\"", "(from the environment, in quotes)"),
         ("'short", "with a quotation mark at one end"),
-        ("short\r", "with a carriage return at its end"),
+        ("short\r", "with a trailing carriage return"),
     ] {
         let text = refusal(Mode::Dev, &[], &[("CLUSTER_SECRET", value)], None);
         assert!(text.contains("CLUSTER_SECRET is (hidden)") && text.contains(said), "{text}");
@@ -90,7 +90,7 @@ fn a_secret_keeps_its_quotes_and_its_line_end_is_told() {
     let cut = jwt("tell nobody\r");
     assert_eq!(cut.jwt_secret.as_ref().unwrap().reveal(), "tell nobody");
     let others: Vec<&str> = cut.auth.other_secrets().map(Secret::reveal).collect();
-    assert_eq!(others, ["tell nobody\r"], "others may have signed with it");
+    assert_eq!(others, ["tell nobody\r"], "other services may have signed with it");
     assert!(cut.remarks[0].contains("carriage return") && !cut.remarks[0].contains("nobody"));
     assert_eq!(jwt("tell nobody").remarks, Vec::<String>::new());
 }
@@ -101,11 +101,11 @@ fn the_byte_order_mark_of_the_file_that_a_secret_was_in_is_no_part_of_it() {
     let env = ["JWT_SECRET", "CLUSTER_SECRET"].map(|name| (name, marked));
     let settings = with(Mode::Dev, &[], &env, None).unwrap();
     assert_eq!(settings.jwt_secret.as_ref().map(Secret::reveal), Some("tell nobody at all"));
-    // Earlier versions keep it, and nodes of both must find each other.
+    // Earlier versions keep the mark, and nodes of both versions must authenticate each other.
     let of_cluster = settings.cluster_secret.as_ref().map(Secret::reveal);
     assert_eq!(of_cluster, Some("\u{feff}tell nobody at all"));
     let others: Vec<&str> = settings.auth.other_secrets().map(Secret::reveal).collect();
-    assert_eq!(others, [marked], "others may have signed with it");
+    assert_eq!(others, [marked], "other services may have signed with it");
     let remarked = settings.remarks.iter().filter(|it| it.contains("with a byte order mark"));
     assert_eq!(remarked.count(), 2, "{:?}", settings.remarks);
 }
@@ -131,7 +131,7 @@ fn a_value_in_another_encoding_is_refused_for_that() {
         let sources = Sources { flags: BTreeMap::new(), env: &env, file: None };
         let text = load(Mode::Dev, &sources).unwrap_err().to_string();
         let said =
-            format!("{name} is {said} (from the environment, in another encoding than UTF-8)");
+            format!("{name} is {said} (from the environment, not valid UTF-8)");
         assert!(text.contains(&said), "{text}");
     }
 }

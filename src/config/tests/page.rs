@@ -1,4 +1,4 @@
-//! docs/settings.md: what the table of settings says, for people.
+//! Checks that docs/settings.md matches the table of settings.
 
 use crate::config::SETTINGS;
 use crate::config::existing::{REPLACED, WITHOUT_MEANING};
@@ -10,13 +10,13 @@ fn each_setting_is_on_its_page() {
     check("settings.md", &[("settings", settings()), ("ignored variables", ignored())]);
 }
 
-/// A table for each section.
+/// Renders one Markdown table per section.
 fn settings() -> String {
     let mut sections: Vec<&str> = SETTINGS.iter().map(|setting| setting.section).collect();
     sections.dedup();
     let table = |section: &str| {
         let rows = SETTINGS.iter().filter(|setting| setting.section == section).map(row);
-        let head = "| Setting | Default | What it is for, and what it may be |\n|---|---|---|\n";
+        let head = "| Setting | Default | Description |\n|---|---|---|\n";
         format!("## {section}\n\n{head}{}\n", rows.collect::<String>())
     };
     sections.into_iter().map(table).collect()
@@ -38,7 +38,7 @@ fn row(setting: &Setting) -> String {
     )
 }
 
-/// A text in which other settings lead to their rows, and addresses are no links.
+/// Links setting names to their rows, and formats URLs as code so that they do not become links.
 fn linked(text: &str) -> String {
     let word = |word: &str| {
         let core = word.trim_end_matches([',', ';', '.', ':', ')']);
@@ -49,7 +49,7 @@ fn linked(text: &str) -> String {
             None => cell(word),
         }
     };
-    // Code may have blanks in it.
+    // Code spans can contain spaces, so split on backticks first.
     let parts = text.split('`').enumerate().map(|(at, part)| match at % 2 {
         0 => part.split(' ').map(word).collect::<Vec<_>>().join(" "),
         _ => code(part),
@@ -62,7 +62,7 @@ fn ignored() -> String {
     let rows = REPLACED.iter().map(|(old, why)| format!("| {} | {} |\n", names(old), linked(why)));
     let head = "| Variable | What to do instead |\n|---|---|\n";
     format!(
-        "{head}{}| {} | nothing: they have no counterpart |\n",
+        "{head}{}| {} | nothing: they have no equivalent |\n",
         rows.collect::<String>(),
         names(WITHOUT_MEANING)
     )

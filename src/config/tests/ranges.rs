@@ -1,12 +1,12 @@
-//! What `--help` allows is accepted: each setting at both ends of its range and in each unit, by flag, from the
-//! environment and from the file.
+//! Checks that everything `--help` allows is accepted: each setting at both ends of its range and in each unit, from a
+//! flag, the environment and the file.
 
 use crate::config::setting::Kind;
 use crate::config::{Mode, SETTINGS, Setting};
 
 use super::with;
 
-/// What a setting needs beside it: `--help` says so.
+/// Other settings that a setting requires, according to `--help`.
 const NEEDED: &[(&str, &[(&str, &str)])] = &[
     ("PEER_TLS", &[("PEER_CERTS", "/etc/serverv2/certs")]),
     ("REDIS_PORT", &[("REDIS_HOST", "cache")]),
@@ -33,7 +33,7 @@ const DATABASES: &[&str] = &[
     "postgres://ann@db/game?sslmode=verify-full",
 ];
 
-/// The ends of what no number says, and each word that is one.
+/// Returns the boundary values of a non-numeric setting, or all its keywords.
 fn ends(setting: &Setting) -> Vec<String> {
     let many = |what: &dyn Fn(usize) -> String, count| {
         vec![what(1), (1..=count).map(what).collect::<Vec<_>>().join(",")]
@@ -86,7 +86,7 @@ fn ends(setting: &Setting) -> Vec<String> {
         ("REDIS_USER" | "REDIS_SENTINEL_USER" | "SMTP_USER", _) => &["ann"],
         ("SUPABASE_URL" | "REDIS_MAX_RETRIES", _) => &["anything"],
         ("REDIS_ENABLE_READY_CHECK" | "REDIS_LAZY_CONNECT", _) => &["false", "anything"],
-        (name, allowed) => panic!("name the ends of {name} here: allowed is {allowed}"),
+        (name, allowed) => panic!("add boundary values for {name} here; allowed: {allowed}"),
     };
     texts.iter().map(|text| (*text).to_owned()).collect()
 }
@@ -135,7 +135,7 @@ fn what_is_just_beyond_a_range_is_refused() {
         for value in [min.checked_sub(1), max.checked_add(1)].into_iter().flatten() {
             let value = value.to_string();
             let given = [(setting.name, &*value)];
-            let refused = with(Mode::Run, &given, &[], None).expect_err("beyond its range");
+            let refused = with(Mode::Run, &given, &[], None).expect_err("the value is out of range");
             assert!(refused.to_string().contains(setting.name), "{refused}");
         }
     }

@@ -1,4 +1,4 @@
-//! Secrets in files of their own.
+//! Tests for secrets that are read from files.
 
 use std::ffi::OsString;
 use std::fs;
@@ -16,7 +16,7 @@ fn every_secret_may_stand_in_a_file_named_like_it() {
         SETTINGS.iter().filter(|setting| setting.secret).map(|it| it.name).collect();
     for name in &secrets {
         let file = SECRET_FILES.iter().find(|file| file.of == *name);
-        let file = file.unwrap_or_else(|| panic!("{name} has no file"));
+        let file = file.unwrap_or_else(|| panic!("{name} has no _FILE variant"));
         assert_eq!(file.name, format!("{name}_FILE"));
         assert_eq!(file.flag, file.name.to_ascii_lowercase().replace('_', "-"));
     }
@@ -45,7 +45,7 @@ fn a_file_gives_its_secret_however_it_was_saved_and_by_whichever_source() {
     assert_eq!(jwt(&settings), Some("the value itself"));
     assert!(settings.remarks[0].contains("JWT_SECRET_FILE is ignored"), "{:?}", settings.remarks);
     let nothing = with(Mode::Dev, &[], &[("JWT_SECRET_FILE", " ")], None).unwrap();
-    assert_eq!(jwt(&nothing), None, "an empty name is none");
+    assert_eq!(jwt(&nothing), None, "an empty path is treated as unset");
 }
 
 #[test]
