@@ -1,7 +1,7 @@
-//! `/api/v1/players/{playerId}/blocks`: whom a player does not want to meet. An addition of ours.
+//! `/api/v1/players/{playerId}/blocks`: a player's block list. The Node server does not have these routes.
 //!
-//! Two are never paired while one of them has blocked the other. Nobody is told who has blocked him. Saying the same twice
-//! does no harm, so a request without an answer may be repeated.
+//! Two players are never paired while either has blocked the other. Players cannot see who has blocked them. The
+//! requests are idempotent, so one that gets no response can be retried.
 
 use std::sync::Arc;
 
@@ -21,42 +21,43 @@ use super::{App, answers, guard};
 
 const FAILED: (&str, &str) = ("更新屏蔽列表失败", "BLOCK_PLAYER_ERROR");
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default().routes(routes!(list)).routes(routes!(block, unblock))
 }
 
-/// Whom a player has blocked.
+/// A player's block list.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BlockList)]
 struct Blocked {
     player_id: String,
     blocked: Vec<BlockedPlayer>,
-    /// How many there may be.
+    /// Maximum length of the list.
     max: usize,
 }
 
-/// A player who is not met.
+/// A blocked player.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct BlockedPlayer {
     player_id: String,
-    /// Null if the account is gone, or can't be read now.
+    /// Null if the account no longer exists or cannot be read right now.
     #[schema(required = true)]
     player_name: Option<Arc<str>>,
 }
 
-/// List whom a player has blocked.
+/// List the players that a player has blocked.
 ///
-/// For the player: a guest needs no token unless the operator wants one; a registered player must show its own.
+/// Only for the player themselves. A registered player must present their access token. A guest needs one only if the
+/// operator requires it.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/blocks", operation_id = "list_blocks", tag = "Matchmaking",
     params(answers::PlayerInPath),
     responses(
         (status = 200, description = "The blocked players.", body = Success<Blocked>),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
@@ -71,7 +72,7 @@ async fn list(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let player = guard::himself(&app, &headers, &player).await?;
-    // Somebody may have been blocked through another node a moment ago.
+    // A player may have just been blocked through another node.
     let found =
         app.cluster.read_linearizable(|_, records| BlocksView::of(records).list(player.id)).await;
     let ids = found.map_err(|_| ApiError::unavailable())?.value;
@@ -85,7 +86,7 @@ async fn list(
     Ok(Success::answer(Some("获取屏蔽列表成功"), list))
 }
 
-/// Whether a player is blocked now.
+/// Whether the other player is now blocked.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BlockChanged)]
@@ -97,7 +98,7 @@ struct Changed {
 
 /// Block a player.
 ///
-/// The two are not paired from now on. For the player, as the list. Running battles go on.
+/// The two players are no longer paired. Running battles continue. Authentication is the same as for listing blocks.
 #[utoipa::path(
     put, path = "/api/v1/players/{playerId}/blocks/{otherId}", operation_id = "block_player", tag = "Matchmaking",
     params(answers::PlayerInPath, OtherInPath),
@@ -105,23 +106,22 @@ struct Changed {
         (status = 200, description = "The other player is blocked.", body = Success<Changed>),
         (
             status = 400,
-            description = "`CANNOT_BLOCK_YOURSELF`: both ids are the same. As plain text: an id in the path is not UTF-8.",
+            description = "`CANNOT_BLOCK_YOURSELF`: both IDs are the same. A plain-text response means that an ID in the path \
+             is not valid UTF-8.",
             content((ErrorBody<'static> = "application/json"), (String = "text/plain"))
         ),
         (
             status = 404, body = ErrorBody<'static>,
-            description = "`PLAYER_NOT_FOUND`: no account has the player's id. `OTHER_PLAYER_NOT_FOUND`: none has the \
-                other one."
+            description = "`PLAYER_NOT_FOUND`: no account has the player's ID. `OTHER_PLAYER_NOT_FOUND`: no account has the other ID."
         ),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`BLOCKS_FULL`: the player has blocked 100 others; unblock one first. `NOT_EVERYWHERE`: the \
-                cluster's upgrade is not complete."
+            description = "`BLOCKS_FULL`: the player has already blocked 100 players; unblock one first. `NOT_EVERYWHERE`: the \
+             cluster's upgrade is not complete."
         ),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`BLOCK_PLAYER_ERROR`: nothing has changed. \
-                `CHECK_PLAYER_ERROR`: a player could not be looked up."
+            description = "`BLOCK_PLAYER_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: a player could not be looked up."
         ),
         answers::NotThePlayer, answers::Unsure,
     ),
@@ -150,18 +150,18 @@ async fn block(
 
 /// Unblock a player.
 ///
-/// For the player, as the list. One who was not blocked may be unblocked, too.
+/// Also succeeds if the other player was not blocked. Authentication is the same as for listing blocks.
 #[utoipa::path(
     delete, path = "/api/v1/players/{playerId}/blocks/{otherId}", operation_id = "unblock_player",
     tag = "Matchmaking",
     params(answers::PlayerInPath, OtherInPath),
     responses(
         (status = 200, description = "The other player is not blocked.", body = Success<Changed>),
-        (status = 400, description = "An id in the path is not UTF-8.", body = String),
+        (status = 400, description = "An ID in the path is not valid UTF-8.", body = String),
         (
             status = 404, body = ErrorBody<'static>,
-            description = "`PLAYER_NOT_FOUND`: no account has the player's id. `OTHER_PLAYER_NOT_FOUND`: the other one \
-                is no player's id."
+            description = "`PLAYER_NOT_FOUND`: no account has the player's ID. `OTHER_PLAYER_NOT_FOUND`: the other ID is not a \
+             valid player ID."
         ),
         (
             status = 409, body = ErrorBody<'static>,
@@ -169,8 +169,7 @@ async fn block(
         ),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`BLOCK_PLAYER_ERROR`: nothing has changed. \
-                `CHECK_PLAYER_ERROR`: the player could not be looked up."
+            description = "`BLOCK_PLAYER_ERROR`: nothing was changed. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
         answers::NotThePlayer, answers::Unsure,
     ),
@@ -182,17 +181,17 @@ async fn unblock(
     headers: HeaderMap,
 ) -> Result<Response, ApiError> {
     let player = guard::himself(&app, &headers, &player).await?;
-    // His account may be gone.
+    // Do not look the other player up, because their account may no longer exist.
     let other = other.parse().map_err(|_| other_unknown())?;
     change(&app, player.id, other, false).await
 }
 
-/// The other player whom a path names.
+/// The path parameter for the other player.
 #[derive(utoipa::IntoParams)]
 #[into_params(parameter_in = Path)]
 #[expect(dead_code, reason = "describes a path")]
 struct OtherInPath {
-    /// The other player's id.
+    /// The other player's ID.
     #[param(rename = "otherId", pattern = "^[A-Za-z0-9_-]{21}$")]
     other_id: String,
 }

@@ -1,9 +1,8 @@
-//! Request bodies: read within bounds, and only as far as a route asks.
+//! Request body parsing, with size limits and only for the fields that a route needs.
 //!
-//! A body is JSON or a form; another kind counts as absent, and an absent one as an empty object
-//! (contract 1.1). In which encoding it comes and whether it is compressed decides nothing (`body/`). Only the
-//! top-level fields that a route names are kept, and of those only what it may use: whatever is nested
-//! inside a body is skipped, however deep, and costs no memory.
+//! A body is JSON or a form. Any other content type is treated as no body, and no body as an empty object (contract
+//! 1.1). The charset and compression do not affect the result (`body/`). Only the top-level fields that a route names
+//! are kept. Nested values are skipped at any depth and use no memory.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -28,35 +27,35 @@ mod coding;
 pub use arrival::BodyBudget;
 use arrival::{Arrival, Kind};
 
-/// A field of a body as far as routes care.
+/// The value of a top-level body field.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) enum Given {
     /// The key is missing.
     #[default]
     Absent,
-    /// A text.
+    /// A string.
     Text(String),
-    /// Something else: what JSON calls it, and whether JavaScript takes it for true.
+    /// Any other value: its JSON type name, and whether it is truthy in JavaScript.
     Other(&'static str, bool),
 }
 
-/// The fields a route asked for.
+/// The body fields that a route requested.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Fields(BTreeMap<&'static str, Given>);
 
 impl Fields {
-    /// Itself, if every database keeps its texts.
+    /// Rejects strings that some database could not store.
     fn lasting(self) -> Result<Self, ApiError> {
         let lasts = |given: &Given| !matches!(given, Given::Text(text) if !text::is_lasting(text));
         if self.0.values().all(lasts) { Ok(self) } else { Err(ApiError::not_lasting()) }
     }
 
-    /// A field; absent if the body lacks it.
+    /// Returns a field, or `Absent` if the body lacks it.
     pub(super) fn get(&self, name: &str) -> &Given {
         self.0.get(name).unwrap_or(&Given::Absent)
     }
 
-    /// A field that must be a text with something in it; `empty` is what to say to an empty one.
+    /// Returns a field that must be a non-empty string. `empty` is the error message for an empty one.
     pub(super) fn text(&self, name: &str, empty: &str) -> Result<&str, ApiError> {
         match self.get(name) {
             Given::Absent => Err(ApiError::validation("Required")),
@@ -69,7 +68,7 @@ impl Fields {
     }
 }
 
-/// Reads the body and keeps the named fields.
+/// Reads the body and returns the named fields.
 pub(super) async fn fields(
     app: &App,
     request: Request,
@@ -88,7 +87,7 @@ pub(super) async fn fields(
     }
 }
 
-/// Reads a whole JSON body of at most `max` bytes, for routes that pass on what is in it.
+/// Deserialises a whole JSON body of at most `max` bytes, for routes that forward its content.
 pub(super) async fn json<T: DeserializeOwned>(
     app: &App,
     request: Request,
@@ -112,7 +111,7 @@ fn malformed() -> ApiError {
     ApiError::new(StatusCode::BAD_REQUEST, "请求体格式错误", "MALFORMED_BODY")
 }
 
-/// The named fields of a text that should be JSON.
+/// Parses the named fields from JSON text.
 pub(super) fn parse_json(json: &str, names: &'static [&'static str]) -> Result<Fields, ApiError> {
     let json = text::mended(json);
     let mut json = serde_json::Deserializer::from_str(&json);
@@ -121,7 +120,7 @@ pub(super) fn parse_json(json: &str, names: &'static [&'static str]) -> Result<F
     fields.lasting()
 }
 
-/// The named fields of a form, whose characters are in this encoding.
+/// Parses the named fields from a form in the given character encoding.
 pub(super) fn parse_form(
     form: &[u8],
     encoding: &'static Encoding,
@@ -134,7 +133,7 @@ pub(super) fn parse_form(
         encoding.decode_without_bom_handling(&bytes).0.into_owned()
     };
     let mut fields = Fields::default();
-    // A line end is the sender's editor's: one that is meant is escaped.
+    // A trailing newline comes from the sender's editor. An intended one would be escaped.
     for pair in form.trim_ascii_end().split(|byte| *byte == b'&') {
         let end = pair.iter().position(|byte| *byte == b'=').unwrap_or(pair.len());
         let (name, value) = (read(&pair[..end]), pair.get(end + 1..).unwrap_or_default());
@@ -145,7 +144,7 @@ pub(super) fn parse_form(
     fields.lasting()
 }
 
-/// Reads an object's named fields, or nothing from an array; any other top level is malformed.
+/// Reads the named fields of an object. An array has no fields, and any other top-level value is malformed.
 struct FieldsSeed(&'static [&'static str]);
 
 impl<'de> DeserializeSeed<'de> for FieldsSeed {

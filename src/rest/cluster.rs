@@ -1,4 +1,4 @@
-//! `/cluster/status` (contract 1.3): what the cluster counts, and how this node stands in it.
+//! `/cluster/status` (contract 1.3): cluster statistics and this node's Raft status.
 
 use std::sync::Arc;
 
@@ -13,16 +13,16 @@ use super::answers;
 use super::error::json;
 use crate::health::Stats;
 
-/// Counts of the cluster, and how this node stands in it.
+/// Cluster statistics and this node's Raft status.
 #[derive(ToSchema)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "describes the two answers")]
+#[expect(dead_code, reason = "describes the two responses")]
 enum ClusterStatus {
     On(Box<Enabled<'static>>),
     Off(Disabled),
 }
 
-/// The answer in cluster mode.
+/// The response in cluster mode.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = ClusterEnabled)]
@@ -35,7 +35,7 @@ struct Enabled<'a> {
     raft: RaftStatus,
 }
 
-/// The answer outside of cluster mode.
+/// The response when cluster mode is disabled.
 #[derive(Serialize, ToSchema)]
 #[schema(as = ClusterDisabled)]
 struct Disabled {
@@ -44,13 +44,13 @@ struct Disabled {
     message: &'static str,
 }
 
-/// Count nodes, players, rooms and the queue of the whole cluster.
+/// Get cluster-wide counts of nodes, players, rooms and the queue.
 ///
-/// Also says how this node stands in its Raft group. The numbers are at most 0.2 seconds old.
+/// Also returns this node's Raft status. The numbers are at most 0.2 seconds old.
 #[utoipa::path(
     get, path = "/cluster/status", operation_id = "cluster_status", tag = "Operation",
     responses(
-        (status = 200, description = "The counts; outside of cluster mode only a note that it is off.", body = ClusterStatus),
+        (status = 200, description = "The counts, or only a message if cluster mode is disabled.", body = ClusterStatus),
         answers::Starting,
     ),
     security(()),
@@ -71,12 +71,12 @@ pub(super) async fn status(State(app): State<Arc<App>>) -> Response {
     json(StatusCode::OK, &on)
 }
 
-/// How this node stands in its Raft group.
-// An addition of ours that older clients ignore.
+/// This node's Raft status.
+// The Node server does not send this, and legacy clients ignore it.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct RaftStatus {
-    /// Whether this node can serve.
+    /// Whether this node is ready to serve requests.
     pub(super) ready: bool,
     node_id: u64,
     #[schema(required = true)]
@@ -89,7 +89,7 @@ pub(super) struct RaftStatus {
     members: Vec<u64>,
 }
 
-/// The last vote that this node has on its disk.
+/// The last vote that this node has persisted.
 #[derive(Serialize, ToSchema)]
 struct VoteStatus {
     term: u64,
@@ -97,7 +97,7 @@ struct VoteStatus {
 }
 
 impl RaftStatus {
-    /// As this node knows it now.
+    /// Returns this node's current status.
     pub(super) fn of(app: &App) -> Self {
         let status = app.cluster.status();
         Self {

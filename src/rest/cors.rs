@@ -1,5 +1,4 @@
-//! Which web pages may call the server (contract 1.1). A page of another origin is served too: it is
-//! the browser that keeps the answer from it.
+//! CORS (contract 1.1). Requests from other origins are served too; the browser withholds the response from the page.
 
 use std::sync::Arc;
 
@@ -15,12 +14,12 @@ use axum::response::Response;
 
 use crate::config::origin;
 
-/// The allow list, each as a browser writes it.
+/// The allowed origins, in the form that browsers send.
 pub(super) type Origins = Arc<[String]>;
 
 const METHODS: HeaderValue = HeaderValue::from_static("GET,HEAD,PUT,PATCH,POST,DELETE");
 
-/// Answers preflights itself and marks every other answer.
+/// Responds to preflight requests and adds CORS headers to all other responses.
 pub(super) async fn cors(State(origins): State<Origins>, request: Request, next: Next) -> Response {
     let origin = request.headers().get(ORIGIN).filter(|one| allows(&origins, one)).cloned();
     if request.method() == Method::OPTIONS {
@@ -31,14 +30,16 @@ pub(super) async fn cors(State(origins): State<Origins>, request: Request, next:
     response
 }
 
-/// Browsers write an origin in one way; other programs may write it as people do.
+/// Returns whether the origin is allowed. Browsers send a canonical origin; one from another client is normalised
+/// first.
 fn allows(origins: &[String], one: &HeaderValue) -> bool {
     let Ok(one) = one.to_str() else { return false };
     let among = |one: &str| origins.iter().any(|allowed| allowed == one);
     among(one) || origin(one).is_some_and(|one| among(&one))
 }
 
-/// A 204 has no body, and HTTP forbids it a `Content-Length`; the existing server sends one of 0.
+/// Builds a preflight response. HTTP forbids `Content-Length` on a 204, so it is omitted, although the Node server
+/// sends 0.
 fn preflight(asked: &HeaderMap, origin: Option<HeaderValue>) -> Response {
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::NO_CONTENT;

@@ -1,7 +1,7 @@
-//! The documents of the interface, made once from what serves it: they can't say anything else.
+//! The API documents, generated once from the code that serves the API so that they always match it.
 //!
-//! The page that shows the REST API is Swagger UI, which comes with the binary. It needs no other host, and
-//! browsers are told to ask none. All addresses are relative: a proxy may serve this below a path.
+//! The REST API is shown with Swagger UI, which is embedded in the binary. It needs no other host, and its content
+//! security policy forbids contacting one. All URLs are relative, so a proxy may serve it under a path prefix.
 
 use std::borrow::Cow;
 use std::collections::HashSet;
@@ -29,40 +29,40 @@ use crate::config::PageSettings;
 use crate::gateway::asyncapi;
 
 const JSON: &str = "application/json; charset=utf-8";
-/// What stands before the name of a schema that is referred to.
+/// Prefix of a schema reference.
 const REFERENCE: &str = "\"#/components/schemas/";
-/// The groups of routes, and what they are for.
+/// The route groups and their descriptions.
 const TAGS: [(&str, &str); 9] = [
     (
         "Operation",
-        "How a node and its cluster are, where clients should connect, and announcements.",
+        "Node and cluster status, node assignment for clients, and announcements.",
     ),
-    ("Players", "Accounts: guests are made here, looked up and renamed."),
-    ("Tokens", "Access tokens of registered players: renewed, checked and revoked."),
-    ("E-mail", "Registering with an e-mail address, and getting a player back by it."),
-    ("Sessions", "Which clients of a player are connected."),
-    ("Rule sets", "Under which conditions players meet."),
-    ("Matchmaking", "Why a player has no opponent yet, and whom he does not want to meet."),
-    ("Ratings", "How strong players are by each rule set, and leaderboards, for everybody."),
-    ("Battle reports", "Past battles, players and statistics, for everybody."),
+    ("Players", "Accounts: create guests, look up players and rename them."),
+    ("Tokens", "Access tokens of registered players: refresh, verify and revoke them."),
+    ("E-mail", "Register with an email address and recover an account by email."),
+    ("Sessions", "A player's connected clients."),
+    ("Rule sets", "The conditions under which players are matched."),
+    ("Matchmaking", "Queue status and block lists."),
+    ("Ratings", "Player ratings and leaderboards for each rule set. No token is required."),
+    ("Battle reports", "Past battles, players and statistics. No token is required."),
 ];
-/// The page draws with inline styles and images; all else has to come from here.
+/// Content security policy: the page may use inline styles and images, and must load everything else from this server.
 const ONLY_FROM_HERE: &str =
     "default-src 'self'; style-src 'self' 'unsafe-inline'; img-src 'self' data:";
 
 static ASYNC_API: LazyLock<String> = LazyLock::new(|| asyncapi::document().to_string());
 static PAGE: LazyLock<Arc<Config<'static>>> = LazyLock::new(|| {
-    // Without a validator: the usual one is somebody else's server, which would be told of this one.
+    // Disable the validator, because the default is a third-party service that would receive this server's URL.
     let config = Config::new(["../api-docs.json"]).validator_url("none");
     Arc::new(config.try_it_out_enabled(true).use_base_layout())
 });
 
-/// What the document says beside its routes.
+/// Returns the parts of the OpenAPI document other than its routes.
 pub(super) fn about() -> OpenApi {
     let bearer = HttpBuilder::new()
         .scheme(HttpAuthScheme::Bearer)
         .bearer_format("JWT")
-        .description(Some("The `accessToken` that binding, recovering or refreshing has returned."))
+        .description(Some("The `accessToken` returned by binding an email address, recovering an account or refreshing tokens."))
         .build();
     let components = ComponentsBuilder::new()
         .security_scheme("bearer", SecurityScheme::Http(bearer))
@@ -75,11 +75,10 @@ pub(super) fn about() -> OpenApi {
         .title("ServerV2: REST API")
         .version(env!("CARGO_PKG_VERSION"))
         .description(Some(
-            "Players, tokens, sessions and battle reports over HTTP. Battles themselves are played over Socket.IO, \
-             whose events `/asyncapi.json` describes.\n\n\
-             Bodies are JSON or forms; unknown fields are ignored. In errors, `code` is for programs and `message` \
-             for people. An unknown path, or a known one with another method, is a 404 that says \
-             `Cannot <METHOD> <path>`.",
+            "Players, tokens, sessions and battle reports over HTTP. Battles are played over Socket.IO; \
+             `/asyncapi.json` describes its events.\n\nRequest bodies are JSON or forms, and unknown fields are \
+             ignored. In an error, `code` is machine-readable and `message` is human-readable. An unknown path or \
+             an unsupported method returns 404 with `Cannot <METHOD> <path>`.",
         ))
         .license(Some(license))
         .build();
@@ -93,11 +92,11 @@ pub(super) fn about() -> OpenApi {
         .build()
 }
 
-/// Where the documents are.
+/// Paths of the documentation routes.
 pub(super) const ROUTES: [&str; 4] =
     ["/asyncapi.json", "/api-docs.json", "/api-docs", "/api-docs/{*asset}"];
 
-/// The routes of the documents, which are all that `described` may leave out.
+/// Returns the documentation routes, the only ones that `described` may omit.
 pub(super) fn routes<S: Clone + Send + Sync + 'static>(
     described: &OpenApi,
     pages: PageSettings,
@@ -117,11 +116,11 @@ pub(super) fn routes<S: Clone + Send + Sync + 'static>(
         .with_state(document)
 }
 
-/// The document without schemas that nothing refers to: that of an answer's data stands in its envelope.
+/// Serialises the document without unreferenced schemas. The schema of a response's data is inlined in its envelope.
 fn published(described: &OpenApi) -> Bytes {
     let mut document = described.clone();
     loop {
-        // Of texts and numbers only: it can't fail.
+        // The document contains only strings and numbers, so this cannot fail.
         let text = serde_json::to_string(&document).unwrap_or_default();
         let names = memchr::memmem::find_iter(text.as_bytes(), REFERENCE);
         let used: HashSet<_> =
@@ -145,7 +144,7 @@ async fn open_api(State(document): State<Bytes>) -> Response {
     ([(CONTENT_TYPE, JSON)], document).into_response()
 }
 
-/// `GET /api-docs/…`: what the page is made of.
+/// `GET /api-docs/…`: the Swagger UI assets.
 async fn named_asset(
     Path(name): Path<String>,
     method: Method,

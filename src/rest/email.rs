@@ -1,11 +1,11 @@
-//! `/api/v1/email`: verification codes, and the addresses they prove (contract 1.7 and 9).
+//! `/api/v1/email`: verification codes and email address binding (contract 1.7 and 9).
 //!
-//! What is decided is decided in the log, in the contract's order; here stand the checks of what comes
-//! in, and the texts. Answers of these routes have no `code` key; those of the guards and of a cluster
-//! that can't say have theirs, as everywhere.
+//! The state machine makes the decisions, in the order that the contract specifies. This module validates input and
+//! holds the response texts. These routes' own responses have no `code` key; errors from the guards and for an
+//! unavailable cluster have one, as everywhere else.
 //!
-//! There is no `Idempotency-Key` here. Whoever repeats a request that gives tokens must show a code that
-//! is still good, and never gets what was given to somebody else under the same key.
+//! These routes do not accept an `Idempotency-Key`. A repeated request for tokens must present a code that is still
+//! valid, so it can never receive tokens that were issued to another client under the same key.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -44,7 +44,7 @@ const EMAIL_UNBOUND: &str = "该邮箱未绑定任何玩家账户";
 const PLAYER_UNKNOWN: &str = "玩家不存在";
 const NOT_SENT: &str = "验证码发送失败，请稍后重试";
 
-/// A success with nothing but a text.
+/// A success response with only a message.
 #[derive(Serialize, ToSchema)]
 struct Done {
     #[schema(schema_with = answers::always_true)]
@@ -55,32 +55,33 @@ struct Done {
     valid: Option<bool>,
 }
 
-/// Send a verification code by mail.
+/// Send a verification code by email.
 ///
-/// With `purpose` `bind` it lets the player bind the address, with `recover` it gives back the player that the address
-/// belongs to. It is good for 10 minutes and takes the place of the code before; the next one has to wait 60 seconds.
+/// With `purpose` `bind`, the code lets the player bind the email address. With `recover`, it recovers the account that
+/// owns the address. A code is valid for 10 minutes and replaces the previous one. The next code can be requested after
+/// 60 seconds.
 #[utoipa::path(
     post, path = "/api/v1/email/send-verification-code", tag = "E-mail",
     request_body(content((SendCodeForm = "application/json"), (SendCodeForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The mail is on its way.", body = Done),
+        (status = 200, description = "The email was sent.", body = Done),
         (
             status = 400, body = EmailRefusal,
-            description = "A field is missing or wrong, or the address belongs to another player. \
-                `PLAYER_ID_MISSING`: the body names no player. `MALFORMED_BODY`: the body can't be read."
+            description = "A field is missing or invalid, or the email address belongs to another player. `PLAYER_ID_MISSING`: \
+             the body has no player ID. `MALFORMED_BODY`: the body cannot be parsed."
         ),
         (
             status = 404, body = EmailRefusal,
-            description = "`recover`: no player has this address. `PLAYER_NOT_FOUND`: no account has this id."
+            description = "With `recover`: no player has this email address. `PLAYER_NOT_FOUND`: no account has this ID."
         ),
         (
             status = 429, body = EmailTooOften,
-            description = "The last code is less than 60 seconds old, or too many were sent in an hour. \
-                `RATE_LIMIT_EXCEEDED`: too many requests from this address in a minute."
+            description = "The last code is less than 60 seconds old, or too many were sent in one hour. `RATE_LIMIT_EXCEEDED`: \
+             too many requests from this IP address in one minute."
         ),
         (
             status = 500, body = EmailRefusal,
-            description = "The mail could not be sent. `CHECK_PLAYER_ERROR`: the player could not be looked up."
+            description = "The email could not be sent. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
         answers::NotThePlayer, answers::BodyRefused, answers::Unsure,
     ),
@@ -122,7 +123,7 @@ pub(super) async fn send_code(
             Refusal::too_often()
         }
         RecordsError::Rejected(Rejection::CodesFull) => {
-            seldom!(warn, ""; "no more verification codes can be kept");
+            seldom!(warn, ""; "cannot store any more verification codes");
             Refusal::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT)
         }
         RecordsError::Rejected(Rejection::PlayerUnknown) => ApiError::player_unknown().into(),
@@ -130,24 +131,24 @@ pub(super) async fn send_code(
     })?;
     let name = player.as_ref().map(|player| &*player.name);
     if let Err(error) = app.mailer.send_code(&email, &code, purpose, name).await {
-        seldom!(warn, error; %error, %purpose, "a verification code could not be mailed");
+        seldom!(warn, error; %error, %purpose, "failed to email a verification code");
         return Err(Refusal::plain(StatusCode::INTERNAL_SERVER_ERROR, NOT_SENT));
     }
     Ok(done("验证码已发送，请查收邮件", None))
 }
 
-/// Check a verification code without using it up.
+/// Check a verification code without consuming it.
 #[utoipa::path(
     post, path = "/api/v1/email/verify-code", tag = "E-mail",
     request_body(content((VerifyCodeForm = "application/json"), (VerifyCodeForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The code is good.", body = Done),
+        (status = 200, description = "The code is valid.", body = Done),
         (
             status = 400, body = EmailRefusal,
-            description = "The code is wrong, used or expired (`valid` is false), or a field is missing or wrong. \
-                `PLAYER_ID_MISSING`: the body names no player. `MALFORMED_BODY`: the body can't be read."
+            description = "The code is wrong, used or expired (`valid` is false), or a field is missing or invalid. \
+             `PLAYER_ID_MISSING`: the body has no player ID. `MALFORMED_BODY`: the body cannot be parsed."
         ),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 500, body = EmailRefusal,
             description = "The code could not be checked. `CHECK_PLAYER_ERROR`: the player could not be looked up."
@@ -172,26 +173,27 @@ pub(super) async fn verify_code(
     }
 }
 
-/// Bind an e-mail address to a player.
+/// Bind an email address to a player.
 ///
-/// The player is registered from then on: whoever acts as it needs the access token that comes with this answer.
+/// The player becomes registered. From then on, acting as this player requires the access token in the response.
 #[utoipa::path(
     post, path = "/api/v1/email/bind", operation_id = "bind_email", tag = "E-mail",
     request_body(content((BindForm = "application/json"), (BindForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The registered player, and its tokens. Store them.", body = LoggedIn<'static>),
+        (status = 200, description = "The registered player and their tokens. Store the tokens.", body = LoggedIn<'static>),
         (
             status = 400, body = EmailRefusal,
-            description = "The code is wrong, used or expired, the address belongs to another player, or a field is \
-                missing or wrong. `PLAYER_ID_MISSING`: the body names no player. `MALFORMED_BODY`: the body can't be read."
+            description = "The code is wrong, used or expired, the email address belongs to another player, or a field is \
+             missing or invalid. `PLAYER_ID_MISSING`: the body has no player ID. `MALFORMED_BODY`: the body cannot \
+             be parsed."
         ),
         (
             status = 404, body = EmailRefusal,
-            description = "The player was deleted meanwhile. `PLAYER_NOT_FOUND`: no account has this id."
+            description = "The player was deleted during the request. `PLAYER_NOT_FOUND`: no account has this ID."
         ),
         (
             status = 500, body = EmailRefusal,
-            description = "The address was not bound. `CHECK_PLAYER_ERROR`: the player could not be looked up."
+            description = "The email address was not bound. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
         answers::NotThePlayer, answers::BodyRefused, answers::Limited, answers::Unsure,
     ),
@@ -217,20 +219,20 @@ pub(super) async fn bind(
     Ok(logged_in(&app, "邮箱绑定成功", &issued).await)
 }
 
-/// Get a registered player back by its e-mail address.
+/// Recover a registered player by email address.
 ///
-/// For a new device: whoever has a code with the purpose `recover` gets the player's id and tokens.
+/// For a new device: exchanges a code with the purpose `recover` for the player's ID and tokens.
 #[utoipa::path(
     post, path = "/api/v1/email/recover", tag = "E-mail",
     request_body(content((RecoverForm = "application/json"), (RecoverForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The player, and its tokens. Store them.", body = LoggedIn<'static>),
+        (status = 200, description = "The player and their tokens. Store the tokens.", body = LoggedIn<'static>),
         (
             status = 400, body = EmailRefusal,
-            description = "The code is wrong, used or expired, or a field is missing or wrong. \
-                `MALFORMED_BODY`: the body can't be read."
+            description = "The code is wrong, used or expired, or a field is missing or invalid. `MALFORMED_BODY`: the body \
+             cannot be parsed."
         ),
-        (status = 404, description = "No player has this address.", body = Plain),
+        (status = 404, description = "No player has this email address.", body = Plain),
         (status = 500, description = "No tokens were issued.", body = Plain),
         answers::BodyRefused, answers::Limited, answers::Unsure,
     ),
@@ -252,12 +254,12 @@ pub(super) async fn recover(
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Asked {
-    /// The address to look up.
+    /// The email address to look up.
     #[param(format = "email")]
     email: String,
 }
 
-/// Which player an address is bound to.
+/// The player to whom an email address is bound.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = Binding)]
@@ -271,17 +273,17 @@ struct Bound<'a> {
     player_name: Option<&'a str>,
 }
 
-/// Look up which player an e-mail address is bound to.
+/// Look up the player to whom an email address is bound.
 #[utoipa::path(
     get, path = "/api/v1/email/check-binding", tag = "E-mail",
     params(Asked),
     responses(
         (
             status = 200, body = Bound<'static>,
-            description = "`bound` says whether a player has this address; if so, its id and name are there."
+            description = "`bound` is true if a player has this email address, and their ID and name are then included."
         ),
-        (status = 400, description = "`email` is missing or no e-mail address.", body = Plain),
-        (status = 500, description = "The address could not be looked up.", body = Plain),
+        (status = 400, description = "`email` is missing or is not a valid email address.", body = Plain),
+        (status = 500, description = "The email address could not be looked up.", body = Plain),
         answers::Limited, answers::Unsure,
     ),
     security(()),
@@ -302,32 +304,32 @@ pub(super) async fn check_binding(
     Ok(json(StatusCode::OK, &bound))
 }
 
-/// Unbind a player's e-mail address.
+/// Unbind a player's email address.
 ///
-/// The player is a guest again, and the address can be bound to another one.
+/// The player becomes a guest again, and the address can be bound to another player.
 #[utoipa::path(
     post, path = "/api/v1/email/unbind", operation_id = "unbind_email", tag = "E-mail",
     request_body(content((UnbindForm = "application/json"), (UnbindForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The address is unbound.", body = Done),
+        (status = 200, description = "The email address was unbound.", body = Done),
         (
             status = 400, body = EmailRefusal,
-            description = "The player has no address, or a field is missing or wrong. \
-                `PLAYER_ID_MISSING`: the body names no player. `MALFORMED_BODY`: the body can't be read."
+            description = "The player has no email address, or a field is missing or invalid. `PLAYER_ID_MISSING`: the body has \
+             no player ID. `MALFORMED_BODY`: the body cannot be parsed."
         ),
         answers::NotThePlayer,
         (
             status = 403, body = ErrorBody<'static>,
-            description = "`PLAYER_ID_TOKEN_MISMATCH`: the token is another player's. \
-                `REGISTERED_USER_REQUIRED`: the player is a guest."
+            description = "`PLAYER_ID_TOKEN_MISMATCH`: the token belongs to another player. `REGISTERED_USER_REQUIRED`: the \
+             player is a guest."
         ),
         (
             status = 404, body = EmailRefusal,
-            description = "The player was deleted meanwhile. `PLAYER_NOT_FOUND`: no account has this id."
+            description = "The player was deleted during the request. `PLAYER_NOT_FOUND`: no account has this ID."
         ),
         (
             status = 500, body = EmailRefusal,
-            description = "The address stays bound. `CHECK_PLAYER_ERROR`: the player could not be looked up."
+            description = "The email address was not unbound. `CHECK_PLAYER_ERROR`: the player could not be looked up."
         ),
         answers::BodyRefused, answers::Limited, answers::Unsure,
     ),
@@ -367,7 +369,7 @@ fn done(message: &'static str, valid: Option<bool>) -> Response {
     json(StatusCode::OK, &Done { success: true, message, valid })
 }
 
-/// Why nobody can say whose an address is.
+/// Converts an error from looking up an email address.
 fn looking(error: RecordsError) -> Refusal {
     match error {
         RecordsError::Failed => Refusal::proposal(error),
@@ -375,7 +377,7 @@ fn looking(error: RecordsError) -> Refusal {
     }
 }
 
-/// Why nobody is let in.
+/// Converts an error from binding an email address or recovering an account.
 fn logging_in(error: impl Into<RecordsError>) -> Refusal {
     match error.into() {
         RecordsError::Rejected(Rejection::CodeInvalid) => {
@@ -405,14 +407,14 @@ struct LoggedIn<'a> {
 }
 
 async fn logged_in(app: &App, message: &'static str, issued: &Issued) -> Response {
-    // It has happened: what can't be read now is left out.
+    // The login has already succeeded, so omit the metadata if it cannot be read.
     let metadata = app.records.metadata(issued.player.id).await.ok().flatten();
     let player = PlayerRow::of(&issued.player).with_metadata(metadata.as_deref());
     let auth = AuthResult::of(app, issued);
     json(StatusCode::OK, &LoggedIn { success: true, message, player, auth })
 }
 
-/// Who asks, for the limit: an address, or of IPv6 the network that one customer is given.
+/// Returns the rate limit key for the client: its IPv4 address, or the /64 network of its IPv6 address.
 fn source(app: &App, parts: &Parts) -> Arc<str> {
     match client::address(parts, &app.settings.auth.trusted_proxies) {
         None => "unknown".into(),

@@ -1,6 +1,7 @@
-//! How a body comes in: bytes of a kind, unpacked, with the charset that they are in.
+//! Receives a request body: determines its content type and charset, and decompresses it.
 //!
-//! Bodies being read share one budget; beyond it the answer is a 503 that invites to come back.
+//! All bodies being read share one memory budget. When it is exhausted, the response is a 503 that asks the client to
+//! retry.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,17 +20,17 @@ use super::coding::Coding;
 use super::{ApiError, malformed};
 use crate::rest::App;
 
-/// Memory for all bodies that are being read at once, beyond what each may have anyway.
+/// Memory budget for all bodies being read, in addition to each body's free allowance.
 pub(crate) const BODIES_KIB_MAX: usize = 128 * 1024;
-/// What each body may have anyway: more than any client of ours sends, so that a few senders of huge
-/// bodies can't keep the others out.
+/// Allowance per body that is not charged to the budget. It exceeds what our clients send, so a few huge bodies cannot
+/// lock other clients out.
 const FREE_BYTES: usize = 4 * 1024;
-/// Time for a whole body to arrive.
+/// Timeout for receiving a whole body.
 pub(crate) const BODY_PATIENCE: Duration = Duration::from_secs(30);
-/// Bodies that are unpacked at once, each with a window of up to 16 MiB beside it. The others wait.
+/// Number of bodies decompressed concurrently. Each needs a window of up to 16 MiB.
 const UNPACKED_AT_ONCE: usize = 2;
 
-/// What is left for bodies that are being read.
+/// The shared limits for bodies that are being read.
 pub struct BodyBudget {
     kib: Arc<Semaphore>,
     unpacking: Arc<Semaphore>,
@@ -42,14 +43,14 @@ impl Default for BodyBudget {
     }
 }
 
-/// Memory of one body.
+/// One body's share of the memory budget.
 struct Room {
     budget: Arc<Semaphore>,
     permit: Option<OwnedSemaphorePermit>,
 }
 
 impl Room {
-    /// Makes room for so many bytes in all; what it had already is kept.
+    /// Grows the reservation to `bytes` in total. It never shrinks.
     fn grow(&mut self, bytes: usize) -> Result<(), ApiError> {
         let wanted_kib = bytes.saturating_sub(FREE_BYTES).div_ceil(1024);
         let had_kib = self.permit.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
@@ -67,7 +68,7 @@ impl Room {
     }
 }
 
-/// What a body is.
+/// The content type of a body.
 pub(super) enum Kind {
     Json,
     Form,
@@ -88,17 +89,17 @@ impl Kind {
     }
 }
 
-/// A body that has arrived, without its byte order mark.
+/// A received body, without its byte order mark.
 pub(super) struct Arrival {
     pub(super) kind: Kind,
     pub(super) charset: Charset,
-    /// None if it is of no kind that is read.
+    /// Empty if the content type is not one that is parsed.
     pub(super) bytes: Vec<u8>,
-    /// Given back when the body has been dealt with.
+    /// Released when the body is dropped.
     _room: Room,
 }
 
-/// The whole body, whatever it is packed in.
+/// Reads and decompresses the whole body.
 pub(super) async fn read(app: &App, request: Request) -> Result<Arrival, ApiError> {
     let (parts, body) = request.into_parts();
     let kind = Kind::of(&parts.headers);
@@ -119,14 +120,14 @@ pub(super) async fn read(app: &App, request: Request) -> Result<Arrival, ApiErro
     let (mut bytes, mut room) = timeout(BODY_PATIENCE, arriving).await.map_err(late)??;
     let (charset, mark) = Charset::of(&parts.headers, &bytes)?;
     bytes.drain(..mark);
-    // Its text beside it may be three times as long.
+    // The decoded text, which is held in addition to the bytes, may be three times as long.
     if !charset.is_utf_8() {
         room.grow(4 * bytes.len())?;
     }
     Ok(Arrival { kind, charset, bytes, _room: room })
 }
 
-/// The whole body, never more than the limit, paid for chunk by chunk.
+/// Reads the whole body up to the size limit, reserving memory for each chunk.
 async fn collect(
     app: &App,
     headers: &HeaderMap,
@@ -143,7 +144,7 @@ async fn collect(
     }
     let mut bytes = Vec::new();
     while let Some(frame) = body.frame().await {
-        // The client is gone or breaks the protocol; whoever is still there gets this.
+        // The client has disconnected or violated the protocol. Only in the latter case does it see this error.
         let frame = frame.map_err(|_| malformed())?;
         let Ok(chunk) = frame.into_data() else { continue };
         if bytes.len() + chunk.len() > max {
@@ -155,7 +156,7 @@ async fn collect(
     Ok(bytes)
 }
 
-/// Beside the threads that serve: a large body takes a while.
+/// Decompresses on a blocking thread, because a large body takes a while.
 async fn unpack(
     app: &App,
     coding: Coding,

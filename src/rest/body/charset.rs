@@ -1,8 +1,8 @@
-//! In which encoding a body is: as its byte order mark says, else as its first bytes give away, else as its header
-//! says, else UTF-8.
+//! Detects a body's charset from, in order of precedence: its byte order mark, its first bytes, and its `Content-Type`
+//! header. The default is UTF-8.
 //!
-//! JSON and forms begin with a character of ASCII, so the zeros around it tell UTF-16 and UTF-32 apart. What is no text
-//! of its encoding becomes U+FFFD, as at the existing server.
+//! JSON and forms start with an ASCII character, so the zero bytes around it identify UTF-16 and UTF-32. Invalid byte
+//! sequences become U+FFFD, as in the Node server.
 
 use axum::http::header::CONTENT_TYPE;
 use axum::http::{HeaderMap, StatusCode};
@@ -10,17 +10,17 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 
 use super::ApiError;
 
-/// How bytes become text.
+/// The character encoding of a body.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Charset {
-    /// One that browsers know.
+    /// An encoding that browsers support.
     Known(&'static Encoding),
-    /// Four bytes a character, by the function that reads them.
+    /// UTF-32, with the function that decodes its byte order.
     Utf32(fn([u8; 4]) -> u32),
 }
 
 impl Charset {
-    /// The charset of this body, and how long its byte order mark is.
+    /// Returns the body's charset and the length of its byte order mark.
     pub(super) fn of(headers: &HeaderMap, bytes: &[u8]) -> Result<(Self, usize), ApiError> {
         let named = if bytes.is_empty() { UTF_8 } else { named(headers)? };
         Ok(match bytes {
@@ -37,12 +37,12 @@ impl Charset {
         })
     }
 
-    /// Whether it is what nearly all bodies are in.
+    /// Returns whether this is UTF-8.
     pub(super) fn is_utf_8(self) -> bool {
         matches!(self, Self::Known(encoding) if encoding == UTF_8)
     }
 
-    /// Whether ASCII stays what it is, so that a form can be taken apart before it is read.
+    /// Returns the encoding if it is ASCII-compatible, so that a form can be split before it is decoded.
     pub(super) fn holds_ascii(self) -> Option<&'static Encoding> {
         match self {
             Self::Known(encoding) if encoding != UTF_16LE && encoding != UTF_16BE => Some(encoding),
@@ -50,7 +50,7 @@ impl Charset {
         }
     }
 
-    /// The text of these bytes.
+    /// Decodes the bytes.
     pub(super) fn decode(self, bytes: Vec<u8>) -> String {
         match self {
             Self::Known(encoding) if encoding == UTF_8 => String::from_utf8(bytes)
@@ -67,13 +67,13 @@ impl Charset {
     }
 }
 
-/// What the header `Content-Type` says.
+/// Returns the charset declared in the `Content-Type` header.
 fn named(headers: &HeaderMap) -> Result<&'static Encoding, ApiError> {
     let kind = headers.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let parameters = kind.split(';').skip(1).filter_map(|parameter| parameter.split_once('='));
     let mut charsets = parameters.filter(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
     let name = charsets.next().map_or("", |(_, name)| name.trim().trim_matches('"').trim());
-    // Their bytes give away which of its two orders it is; an empty body is no text at all.
+    // The byte order of UTF-32 is detected from the bytes, and an empty body needs no decoding.
     if name.is_empty() || name.to_ascii_lowercase().starts_with("utf-32") {
         return Ok(UTF_8);
     }
@@ -84,7 +84,7 @@ fn named(headers: &HeaderMap) -> Result<&'static Encoding, ApiError> {
     })
 }
 
-/// Of a wrong name that is shown again.
+/// Maximum number of characters of an unknown charset name that the error repeats.
 const SHOWN_CHARS_MAX: usize = 40;
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Compressed bodies (`Content-Encoding`), unpacked as far as a body may be long.
+//! Decompresses request bodies (`Content-Encoding`), up to the body size limit.
 
 use std::io::{self, Read};
 
@@ -10,7 +10,7 @@ use flate2::{Decompress, FlushDecompress, Status};
 
 use super::ApiError;
 
-/// How a body is packed.
+/// The compression of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Coding {
     Gzip,
@@ -18,11 +18,11 @@ pub(super) enum Coding {
     Brotli,
 }
 
-/// Read at once.
+/// Number of bytes decompressed per read.
 const STEP_BYTES: usize = 16 * 1024;
 
 impl Coding {
-    /// What the headers say; `None`: the body is as it is.
+    /// Parses the `Content-Encoding` headers. Returns `None` for an uncompressed body.
     pub(super) fn of(headers: &HeaderMap) -> Result<Option<Self>, ApiError> {
         let lines = headers.get_all(CONTENT_ENCODING).iter();
         let mut codings = lines
@@ -39,7 +39,7 @@ impl Coding {
         if codings.next().is_some() { Err(unsupported()) } else { Ok(Some(coding)) }
     }
 
-    /// What is packed in there, of at most `max` bytes. `pay` is asked for the memory before it is used.
+    /// Decompresses at most `max` bytes. Calls `pay` to reserve memory before using it.
     pub(super) fn unpack(
         self,
         packed: &[u8],
@@ -68,14 +68,14 @@ impl Coding {
     }
 }
 
-/// Whether a stream of Brotli begins with the seven bits that RFC 7932 forbids. The library takes them for the wish of a window of
-/// up to 1 GiB, and fills that before it gives a byte.
+/// Returns whether a Brotli stream starts with the seven bits that RFC 7932 forbids. The library treats them as a
+/// request for a window of up to 1 GiB, which it fills before producing any output.
 fn has_large_window(packed: &[u8]) -> bool {
     packed.first().is_some_and(|first| first & 0x7f == 0x11)
 }
 
-/// A stream of *deflate*: with the wrapping that the standard wants, or bare, as some clients have always sent it.
-/// The library's own reader takes a stream that was cut for one that has ended.
+/// Reader for *deflate* data, either with the zlib wrapper that the standard requires or raw, as some clients send it.
+/// The library's own reader treats a truncated stream as complete.
 struct Inflater<'a> {
     decoder: Decompress,
     packed: &'a [u8],
@@ -84,7 +84,7 @@ struct Inflater<'a> {
 
 impl<'a> Inflater<'a> {
     fn new(packed: &'a [u8]) -> Self {
-        // The two bytes of the wrapping name the method, and are a multiple of 31.
+        // The two-byte zlib header specifies the method and is a multiple of 31.
         let wrapped = matches!(packed, [method, flags, ..]
             if method & 0x0f == 8 && u16::from_be_bytes([*method, *flags]) % 31 == 0);
         Self { decoder: Decompress::new(wrapped), packed, ended: false }
@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     const TEXT: &[u8] = br#"{"playerId":"x","name":"Ann"}"#;
-    /// The same, packed by Node's `zlib.brotliCompressSync`.
+    /// `TEXT`, compressed by Node's `zlib.brotliCompressSync`.
     const BROTLI: &[u8] = &[
         0x0b, 0x0e, 0x80, 0x7b, 0x22, 0x70, 0x6c, 0x61, 0x79, 0x65, 0x72, 0x49, 0x64, 0x22, 0x3a,
         0x22, 0x78, 0x22, 0x2c, 0x22, 0x6e, 0x61, 0x6d, 0x65, 0x22, 0x3a, 0x22, 0x41, 0x6e, 0x6e,
@@ -172,7 +172,7 @@ mod tests {
             let packed = packed(coding, TEXT);
             assert_eq!(unpacked(coding, &packed).as_deref(), Some(TEXT), "{coding:?}");
             for end in 0..packed.len() {
-                assert_eq!(unpacked(coding, &packed[..end]), None, "{coding:?} cut at {end}");
+                assert_eq!(unpacked(coding, &packed[..end]), None, "{coding:?} truncated at {end}");
             }
             assert_eq!(unpacked(coding, TEXT), None, "{coding:?}");
         }
@@ -208,10 +208,10 @@ mod tests {
 
     #[test]
     fn nobody_gets_a_gigabyte_of_window_by_asking_for_it() {
-        // A window of 30 bits, and the end.
+        // A 30-bit window, followed by the end of the stream.
         let packed = [0x11, 0xde];
         let read = Brotli::new(&packed[..], STEP_BYTES).read_to_end(&mut Vec::new());
-        assert!(read.is_ok(), "the library has nothing against it");
+        assert!(read.is_ok(), "the library accepts this stream");
         assert_eq!(unpacked(Coding::Brotli, &packed), None);
     }
 

@@ -1,22 +1,22 @@
-//! What the bodies of these routes must hold, checked field by field as the contract words it.
+//! Validates the body fields of the email routes, with the error messages that the contract specifies.
 
 use serverv2_machine::{Email, Purpose};
 
 use super::refusal::Refusal;
 use crate::rest::body::{Fields, Given};
 
-/// What is said of an address that is none.
+/// Error message for an invalid email address.
 pub(super) const EMAIL_BAD: &str = "邮箱格式不正确";
 const CODE_DIGITS: usize = 6;
-/// Of a wrong text that is shown again.
+/// Maximum number of characters of an invalid value that the error repeats.
 const SHOWN_CHARS_MAX: usize = 64;
 
-/// `email`.
+/// Validates `email`.
 pub(super) fn email(body: &Fields) -> Result<Email, Refusal> {
     well_formed(text(body, "email", "string")?).ok_or_else(|| Refusal::validation(EMAIL_BAD))
 }
 
-/// `code`: 6 characters as clients count them, then digits.
+/// Validates `code`: first that it is 6 UTF-16 code units long, then that all are digits.
 pub(super) fn code(body: &Fields) -> Result<&str, Refusal> {
     let code = text(body, "code", "string")?;
     if code.encode_utf16().count() != CODE_DIGITS {
@@ -28,7 +28,7 @@ pub(super) fn code(body: &Fields) -> Result<&str, Refusal> {
     Ok(code)
 }
 
-/// `purpose`.
+/// Validates `purpose`.
 pub(super) fn purpose(body: &Fields) -> Result<Purpose, Refusal> {
     match text(body, "purpose", "'bind' | 'recover'")? {
         "bind" => Ok(Purpose::Bind),
@@ -42,7 +42,8 @@ pub(super) fn purpose(body: &Fields) -> Result<Purpose, Refusal> {
     }
 }
 
-/// `playerId`, which the guard has looked up; it may have found it elsewhere.
+/// Validates the body's `playerId`. The guard has already looked the player up, but may have taken the ID from
+/// elsewhere in the request.
 pub(super) fn player_id(body: &Fields) -> Result<(), Refusal> {
     if text(body, "playerId", "string")?.is_empty() {
         return Err(Refusal::validation("String must contain at least 1 character(s)"));
@@ -50,7 +51,7 @@ pub(super) fn player_id(body: &Fields) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Whether there is a `playerId`.
+/// Validates `playerId` if it is present, and returns whether it is.
 pub(super) fn optional_player_id(body: &Fields) -> Result<bool, Refusal> {
     match body.get("playerId") {
         Given::Absent => Ok(false),
@@ -68,7 +69,7 @@ fn text<'a>(body: &'a Fields, field: &str, expected: &str) -> Result<&'a str, Re
     }
 }
 
-/// An address as the database takes it (contract 1.7, *later*, and 6.2).
+/// Parses an email address in the format that the database accepts (contract 1.7, *later*, and 6.2).
 pub(super) fn well_formed(text: &str) -> Option<Email> {
     let (local, domain) = text.split_once('@')?;
     let (host, top) = domain.rsplit_once('.')?;
@@ -77,7 +78,7 @@ pub(super) fn well_formed(text: &str) -> Option<Email> {
             && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || others.contains(&byte))
     };
     let top_fine = top.len() >= 2 && top.bytes().all(|byte| byte.is_ascii_alphabetic());
-    // Whether it is too long, its type knows.
+    // Parsing into `Email` checks the length.
     let fine = among(local, b"._%+-") && among(host, b".-") && top_fine;
     fine.then(|| text.parse().ok()).flatten()
 }

@@ -1,24 +1,24 @@
-//! The bodies of these routes, for the document: they are read by hand ([`super::fields`]).
+//! Request bodies of the email routes, for the OpenAPI document only. They are parsed manually ([`super::fields`]).
 
 use utoipa::ToSchema;
 
-/// Where to send a code, and what for.
+/// The recipient and purpose of a code.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 pub(super) struct SendCodeForm {
     #[schema(format = "email", max_length = 254)]
     email: String,
-    /// The player to bind the address to; needed with the purpose `bind`.
+    /// The player to bind the email address to. Required with the purpose `bind`.
     #[schema(nullable = false, min_length = 1)]
     player_id: Option<String>,
     purpose: CodePurpose,
 }
 
-/// What a code is good for: to bind an address, or to get its player back.
+/// The purpose of a code: binding an email address or recovering its account.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 enum CodePurpose {
     Bind,
     Recover,
@@ -27,7 +27,7 @@ enum CodePurpose {
 /// A code to check.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 pub(super) struct VerifyCodeForm {
     #[schema(min_length = 1)]
     player_id: String,
@@ -38,10 +38,10 @@ pub(super) struct VerifyCodeForm {
     purpose: CodePurpose,
 }
 
-/// A code that was sent to bind an address.
+/// A code that was sent to bind an email address.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 pub(super) struct BindForm {
     #[schema(min_length = 1)]
     player_id: String,
@@ -53,7 +53,7 @@ pub(super) struct BindForm {
 
 /// A code that was sent to recover a player.
 #[derive(ToSchema)]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 pub(super) struct RecoverForm {
     #[schema(format = "email", max_length = 254)]
     email: String,
@@ -61,10 +61,10 @@ pub(super) struct RecoverForm {
     code: String,
 }
 
-/// Whose address to unbind.
+/// The player whose email address to unbind.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 pub(super) struct UnbindForm {
     #[schema(min_length = 1)]
     player_id: String,

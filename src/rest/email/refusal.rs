@@ -1,5 +1,5 @@
-//! Refusals of `/api/v1/email`: the contract's own have no `code` key, those of guards and of a cluster
-//! that can't say keep theirs.
+//! Errors of `/api/v1/email`. Those that the contract defines for these routes have no `code` key; errors from the
+//! guards and for an unavailable cluster keep theirs.
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -12,15 +12,15 @@ use crate::rest::error::{ApiError, ErrorBody, json};
 use crate::rest::rate::TooMany;
 
 const FAILED: &str = "服务器内部错误";
-/// What clients are told to wait, seconds: always the same (contract 1.7).
+/// The wait in seconds that is reported to clients. It is always the same (contract 1.7).
 const WAIT_S: u32 = 60;
 
-/// Why there is no success.
+/// Error of an email route.
 #[derive(Debug)]
 pub(crate) enum Refusal {
-    /// As anywhere in the API.
+    /// An error in the API's usual format.
     Api(ApiError),
-    /// As these routes say it.
+    /// An error in these routes' format, without a code.
     Plain(StatusCode, Plain),
 }
 
@@ -31,18 +31,18 @@ pub(crate) enum Refusal {
 pub(crate) struct Plain {
     #[schema(schema_with = always_false)]
     success: bool,
-    /// For people, in Chinese.
+    /// Human-readable message, in Chinese.
     message: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     valid: Option<bool>,
-    /// Seconds to wait before another code can be asked for.
+    /// Seconds to wait before requesting another code.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     rate_limit_seconds: Option<u32>,
 }
 
-/// An error of the e-mail routes: some have a code, others only a text.
+/// An error of the email routes. Some have a code, others only a message.
 #[derive(ToSchema)]
 #[serde(untagged)]
 #[expect(dead_code, reason = "describes `Refusal`")]
@@ -54,33 +54,33 @@ pub(super) enum EmailRefusal {
 /// Too many codes, or too many requests.
 #[derive(ToSchema)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "describes what two places say")]
+#[expect(dead_code, reason = "describes the responses of two rate limits")]
 pub(super) enum EmailTooOften {
     Requests(TooMany),
     Codes(Plain),
 }
 
 impl Refusal {
-    /// A text and nothing else.
+    /// Creates an error with only a message.
     pub(super) fn plain(status: StatusCode, message: impl Into<String>) -> Self {
         let message = message.into();
         let plain = Plain { success: false, message, valid: None, rate_limit_seconds: None };
         Self::Plain(status, plain)
     }
 
-    /// The first thing that is wrong with a body.
+    /// Creates the error for the first invalid field of a body.
     pub(super) fn validation(message: impl Into<String>) -> Self {
         Self::plain(StatusCode::BAD_REQUEST, message)
     }
 
-    /// What was checked is not valid.
+    /// Creates the error for an invalid code, with `valid: false`.
     pub(super) fn not_valid(message: &str) -> Self {
         let message = message.to_owned();
         let plain = Plain { success: false, message, valid: Some(false), rate_limit_seconds: None };
         Self::Plain(StatusCode::BAD_REQUEST, plain)
     }
 
-    /// Codes are asked for too often.
+    /// Creates the error for codes that are requested too often.
     pub(super) fn too_often() -> Self {
         let message = "发送过于频繁，请稍后再试".to_owned();
         let rate_limit_seconds = Some(WAIT_S);
@@ -88,7 +88,7 @@ impl Refusal {
         Self::Plain(StatusCode::TOO_MANY_REQUESTS, plain)
     }
 
-    /// What a proposal came to that the route has no words for.
+    /// Converts a proposal error for which the route has no specific message.
     pub(super) fn proposal(error: RecordsError) -> Self {
         let error = ApiError::proposal(error, (FAILED, ""));
         if error.status() == StatusCode::INTERNAL_SERVER_ERROR {
