@@ -1,9 +1,8 @@
-//! What happens in a battle, as clients are told: the contract's `BattleMessage` (5.6), typed.
+//! Typed form of the contract's `BattleMessage` (5.6), which reports battle events to clients.
 //!
-//! `data` is the same for every viewer and carries ids only; what a viewer learns beyond that comes
-//! with the `stateDelta` made for that viewer alone. Number and battle id belong to the message, so
-//! all replicas and the report agree on them. [`Event`] has the types that the built-in engine sends; a studio's own rules
-//! have theirs ([`What`]).
+//! `data` is the same for every viewer and contains only ids. Anything else that a viewer learns is in its own
+//! `stateDelta`. The sequence id and battle id belong to the message, so all replicas and the report agree on them.
+//! [`Event`] lists the types that the built-in engine sends. Scripted rules define their own ([`What`]).
 
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
@@ -19,43 +18,43 @@ use super::engine::Target;
 use super::schema::NanoIdText;
 use super::view::Number;
 
-/// One message of a battle, before it is made for a viewer.
+/// A battle message, before it is rendered for a viewer.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// Dense from 0, one counter per battle.
+    /// Sequence id within the battle, consecutive from 0.
     pub sequence_id: u64,
-    /// The battle's own id, not the room's.
+    /// The battle's id, which differs from the room id.
     pub battle_id: NanoId,
-    /// What happened.
+    /// The event.
     pub event: What,
-    /// Who may know.
+    /// Recipients of the message.
     pub audience: Audience,
-    /// The true reason of a `BATTLE_END` whose data names another one. Not part of the digest.
+    /// The actual reason of a `BATTLE_END` whose data gives a different one. Not part of the digest.
     pub end_reason: Option<&'static str>,
 }
 
 impl Message {
-    /// One of the built-in rules, which tell everybody everything.
+    /// Creates a message for all viewers, as the built-in rules always do.
     pub fn to_all(sequence_id: u64, battle_id: NanoId, event: Event) -> Self {
         let (event, audience) = (What::Pets(event), Audience::default());
         Self { sequence_id, battle_id, event, audience, end_reason: None }
     }
 
-    /// The message as one who hears everything gets it; serialize the result.
+    /// Returns the serialisable form for a viewer that receives every message.
     pub fn on_wire<'a>(&'a self, delta: Option<&'a Delta<'a>>) -> OnWire<'a> {
         OnWire { message: self, delta, sequence_id: self.sequence_id }
     }
 
-    /// The message as this player gets it; `None`: it is not for him.
+    /// Returns the serialisable form for a player, or `None` if the message is not for them.
     pub fn for_seat<'a>(&'a self, seat: Seat, delta: Option<&'a Delta<'a>>) -> Option<OnWire<'a>> {
         let Audience { only, unheard } = self.audience;
-        // Each client counts what it hears: a gap would tell that there is a secret.
+        // Each client gets consecutive ids, because a gap would reveal that a private message was sent.
         let sequence_id = self.sequence_id - unheard[seat.index()];
         only.is_none_or(|only| only == seat).then_some(OnWire { message: self, delta, sequence_id })
     }
 }
 
-/// A message with a viewer's delta, ready to be serialized.
+/// A message with a viewer's delta, ready to be serialised.
 #[derive(Clone, Copy, Debug)]
 pub struct OnWire<'a> {
     message: &'a Message,
@@ -80,78 +79,78 @@ impl Serialize for OnWire<'_> {
     }
 }
 
-/// What a message tells. Serialized, it is the message's `data`. Its titles are the contract's `type`s.
+/// An event of the built-in rules, sent as a message's `data`. Each variant's title is the message's `type`.
 #[derive(Clone, Debug, PartialEq, Serialize, ToSchema)]
 #[serde(untagged)]
 pub enum Event {
-    /// The battle begins.
+    /// The battle starts.
     #[schema(title = "BATTLE_START")]
     BattleStart {},
-    /// A turn begins to be played.
+    /// Execution of a turn starts.
     #[schema(title = "TURN_START")]
     TurnStart {
-        /// From 1.
+        /// Turn number, starting at 1.
         turn: u32,
     },
-    /// A turn is over.
+    /// A turn has ended.
     #[schema(title = "TURN_END")]
     TurnEnd {
-        /// From 1.
+        /// Turn number, starting at 1.
         turn: u32,
     },
-    /// The battle is over.
+    /// The battle has ended.
     #[schema(title = "BATTLE_END")]
     BattleEnd {
-        /// Null if nobody has won.
+        /// The winner; null for a draw.
         #[schema(value_type = Option<NanoIdText>)]
         winner: Option<PlayerId>,
         /// `all_pet_fainted`, `surrender` or `total_time_timeout`.
         reason: &'static str,
     },
-    /// Both are asked to choose.
+    /// Both players must choose an action.
     #[schema(title = "TURN_ACTION")]
     TurnAction {
         /// A, then B.
         #[schema(value_type = [NanoIdText; 2])]
         player: [PlayerId; 2],
     },
-    /// These must replace their fainted pet.
+    /// These players must replace their fainted pet.
     #[schema(title = "FORCED_SWITCH")]
     ForcedSwitch {
         /// In the order A, B.
         #[schema(value_type = Vec<NanoIdText>)]
         player: Vec<PlayerId>,
     },
-    /// This one may switch after a knock-out.
+    /// This player may switch pets after knocking out an opposing pet.
     #[schema(title = "FAINT_SWITCH")]
     FaintSwitch {
-        /// One player, not a list.
+        /// A single player, not a list.
         #[schema(value_type = NanoIdText)]
         player: PlayerId,
     },
-    /// A pet came in.
+    /// A pet was switched in.
     #[serde(rename_all = "camelCase")]
     #[schema(title = "PET_SWITCH")]
     PetSwitch {
-        /// Whose.
+        /// The pet's owner.
         #[schema(value_type = NanoIdText)]
         player: PlayerId,
-        /// Which left.
+        /// The outgoing pet.
         #[schema(value_type = NanoIdText)]
         from_pet: NanoId,
-        /// Which came.
+        /// The incoming pet.
         #[schema(value_type = NanoIdText)]
         to_pet: NanoId,
-        /// Of the one that came.
+        /// HP of the incoming pet.
         current_hp: u32,
     },
     /// A pet fainted.
     #[schema(title = "PET_DEFEATED")]
     PetDefeated {
-        /// Which.
+        /// The pet that fainted.
         #[schema(value_type = NanoIdText)]
         pet: NanoId,
-        /// Whose hit it was.
+        /// The pet that knocked it out.
         #[serde(skip_serializing_if = "Option::is_none")]
         #[schema(value_type = Option<NanoIdText>, nullable = false)]
         killer: Option<NanoId>,
@@ -160,7 +159,7 @@ pub enum Event {
     #[serde(rename_all = "camelCase")]
     #[schema(title = "SKILL_USE")]
     SkillUse {
-        /// The pet.
+        /// The pet that uses the skill.
         #[schema(value_type = NanoIdText)]
         user: NanoId,
         /// The skill's own target.
@@ -168,22 +167,22 @@ pub enum Event {
         /// Instance id.
         #[schema(value_type = NanoIdText)]
         skill: NanoId,
-        /// Data id: this reveals it.
+        /// Data id, which reveals the skill to the opponent.
         #[schema(value_type = String)]
         base_skill: Arc<str>,
-        /// Its cost.
+        /// Rage cost.
         rage: u32,
     },
     /// A chosen skill could not be used.
     #[schema(title = "SKILL_USE_FAIL")]
     SkillUseFail {
-        /// The pet.
+        /// The pet that tried to use the skill.
         #[schema(value_type = NanoIdText)]
         user: NanoId,
         /// Instance id.
         #[schema(value_type = NanoIdText)]
         skill: NanoId,
-        /// Why.
+        /// Reason for the failure.
         reason: SkillFailure,
     },
     /// A skill missed.
@@ -198,59 +197,59 @@ pub enum Event {
         /// Instance id.
         #[schema(value_type = NanoIdText)]
         skill: NanoId,
-        /// Always `accuracy` here.
+        /// Always `accuracy` under the built-in rules.
         reason: &'static str,
     },
-    /// A skill's use is over.
+    /// A skill has finished executing.
     #[schema(title = "SKILL_USE_END")]
     SkillUseEnd {
-        /// The pet.
+        /// The pet that used the skill.
         #[schema(value_type = NanoIdText)]
         user: NanoId,
     },
-    /// A pet lost life.
+    /// A pet lost HP.
     #[serde(rename_all = "camelCase")]
     #[schema(title = "DAMAGE")]
     Damage {
-        /// After the damage.
+        /// The target's HP after the damage.
         current_hp: u32,
-        /// Of the target.
+        /// The target's maximum HP.
         max_hp: u32,
-        /// The user's pet.
+        /// The attacking pet.
         #[schema(value_type = NanoIdText)]
         source: NanoId,
-        /// The pet hit.
+        /// The pet that was hit.
         #[schema(value_type = NanoIdText)]
         target: NanoId,
-        /// Not capped by the life that was left.
+        /// Damage dealt, not capped by the remaining HP.
         damage: u32,
-        /// Critical hit.
+        /// Whether the hit was critical.
         is_crit: bool,
-        /// Factor of the element chart.
+        /// Multiplier from the element chart.
         effectiveness: Number,
-        /// Against which defence.
+        /// Whether the damage is physical or special.
         damage_type: DamageType,
     },
-    /// A player's rage was set anew; sent even when it stayed equal.
+    /// A player's rage was updated. Sent even if the value is unchanged.
     #[schema(title = "RAGE_CHANGE")]
     RageChange {
-        /// Whose rage.
+        /// The player whose rage changed.
         #[schema(value_type = NanoIdText)]
         player: PlayerId,
-        /// The pet that caused it.
+        /// The pet that caused the change.
         #[schema(value_type = NanoIdText)]
         pet: NanoId,
-        /// Before.
+        /// Rage before the change.
         before: u32,
-        /// After.
+        /// Rage after the change.
         after: u32,
-        /// What for.
+        /// Reason for the change.
         reason: RageReason,
     },
 }
 
 impl Event {
-    /// The contract's `type`.
+    /// Returns the message's `type` in the contract.
     pub fn name(&self) -> &'static str {
         match self {
             Self::BattleStart {} => "BATTLE_START",
@@ -272,11 +271,11 @@ impl Event {
     }
 }
 
-/// Why a chosen skill could not be used.
+/// Reason why a chosen skill could not be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum SkillFailure {
-    /// Not affordable any more.
+    /// The player no longer has enough rage.
     NoRage,
     /// The target fainted this turn.
     InvalidTarget,
@@ -284,7 +283,7 @@ pub enum SkillFailure {
     Faint,
 }
 
-/// Against which defence a hit was reckoned.
+/// Type of damage, which selects the stats used to calculate it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub enum DamageType {
     /// `atk` against `def`.
@@ -293,17 +292,17 @@ pub enum DamageType {
     Special,
 }
 
-/// What rage was given or taken for.
+/// Reason for a change in rage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub enum RageReason {
-    /// A turn passed.
+    /// A turn ended.
     Turn,
-    /// Having been hit.
+    /// The pet was hit.
     Damage,
     /// The cost of a skill.
     Skill,
-    /// Having hit.
+    /// The pet's skill hit.
     SkillHit,
 }
 
@@ -324,7 +323,7 @@ mod tests {
         PlayerId(id(c))
     }
 
-    /// Replaces the long ids by their letter, so that the table below can be read.
+    /// Shortens each id to one letter, to keep the table below readable.
     fn short(text: &str) -> String {
         ('a'..='z').fold(text.to_owned(), |text, c| {
             text.replace(&c.to_string().repeat(21), &c.to_string())

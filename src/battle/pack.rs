@@ -1,16 +1,15 @@
-//! Game data: species, skills and the element chart, read from a folder or from the binary.
+//! Game data: species, skills and the element chart, loaded from a directory or embedded in the binary.
 //!
-//! A pack is a `pack.json` and the YAML lists it names. It is read once at start, checked as a whole
-//! and never changes; nodes compare packs by the digest of what was read, for which byte order marks, encodings
-//! and line ends do not count. A broken pack is refused
-//! with file, line and reason, so that it can't come up half right.
+//! A pack consists of a `pack.json` and the YAML files that it lists. It is loaded and validated once at startup, and
+//! never changes. Nodes compare packs by a digest of their contents, which ignores byte order marks, encodings and line
+//! endings. An invalid pack is rejected as a whole, with the file, line and reason.
 //!
-//! What effects and marks *do* is a scripting language of the studio's own engine. The built-in rules
-//! keep their ids, because teams name abilities and emblems and clients show them, and ignore the
-//! rest: [`Pack::ignored`] says how much, to be logged at start.
+//! The behaviour of effects and marks is written in the scripting language of the original engine. The built-in rules
+//! ignore it and keep only the ids, because teams refer to abilities and emblems and clients display them.
+//! [`Pack::ignored`] returns the counts, which are logged at startup.
 //!
-//! Unknown keys are ignored, as are references from `learnable_skills` into nothing, which harm nobody. Battles take any
-//! pet with any skill (contract 5.1); what a pet may have is a question of the [rule set](super::rulesets).
+//! Unknown keys and dangling references in `learnable_skills` are harmless and ignored. Battles accept any pet with any
+//! skill (contract 5.1). Restrictions on pets are part of the [rule set](super::rulesets).
 
 mod chart;
 mod files;
@@ -31,28 +30,28 @@ use super::rulesets::{self, RuleSets};
 use super::team::{Gender, StatPoints, Team};
 use super::view::{Category, Element, Multihit};
 
-/// Name and version of the built-in rules; a change that alters an outcome needs another number.
+/// Name and version of the built-in rules. Any change that alters an outcome needs a new version.
 pub const ENGINE: &str = "builtin/1";
 
-/// Bytes of one file of a pack; a larger one is refused.
+/// Maximum size of a pack file, in bytes.
 pub const FILE_BYTES_MAX: u64 = 8 * 1024 * 1024;
-/// Data files of a pack.
+/// Maximum number of data files in a pack.
 pub const FILES_MAX: usize = 64;
-/// Species of a pack.
+/// Maximum number of species in a pack.
 pub const SPECIES_MAX: usize = 5_000;
-/// Skills of a pack.
+/// Maximum number of skills in a pack.
 pub const PACK_SKILLS_MAX: usize = 20_000;
-/// Characters of an id in a pack.
+/// Maximum length of an id in a pack, in characters.
 pub const ID_CHARS_MAX: usize = 64;
 
-/// Why a pack is refused.
+/// Error returned for an invalid pack.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PackError {
-    /// Which file, as the pack names it.
+    /// Path of the file, relative to the pack.
     pub file: String,
-    /// Which line, if it is one line's fault.
+    /// Line number, if the error is on a specific line.
     pub line: Option<u64>,
-    /// What is wrong.
+    /// Description of the error.
     pub reason: String,
 }
 
@@ -67,15 +66,15 @@ impl std::fmt::Display for PackError {
 
 impl std::error::Error for PackError {}
 
-/// Checked game data.
+/// Validated game data.
 #[derive(Clone, Debug)]
 pub struct Pack {
-    /// The pack's own name, for people.
+    /// Human-readable name of the pack.
     pub id: String,
-    /// The pack's own version, for people.
+    /// Human-readable version of the pack.
     pub version: String,
     names: Names,
-    /// With the chart that stood there before, if that was another one.
+    /// Digests of the pack with the legacy element chart, if older servers used that chart for it.
     former_names: Option<Names>,
     species: BTreeMap<Arc<str>, Species>,
     skills: BTreeMap<Arc<str>, Skill>,
@@ -86,164 +85,164 @@ pub struct Pack {
     empty_files: Vec<String>,
 }
 
-/// By what clusters know a pack.
+/// Digests by which clusters may refer to a pack.
 #[derive(Clone, Debug)]
 struct Names {
     digest: Digest,
-    /// Of copies that were saved otherwise.
+    /// Digests of copies with other line endings or encodings.
     others: Vec<Digest>,
 }
 
-/// What the built-in rules know of and leave out.
+/// Counts of the pack features that the built-in rules ignore.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Ignored {
-    /// Different effects that skills name.
+    /// Number of distinct effects that skills refer to.
     pub effects: usize,
-    /// Different marks that species name as ability or emblem.
+    /// Number of distinct marks that species list as an ability or emblem.
     pub marks: usize,
 }
 
-/// A kind of pet.
+/// A species of pet.
 #[derive(Clone, Debug)]
 pub struct Species {
     /// Data id, `pet_…`.
     pub id: Arc<str>,
-    /// Its element.
+    /// Element of the species.
     pub element: Element,
-    /// What stats are reckoned from.
+    /// Base values for the stat formulas.
     pub base_stats: StatPoints,
-    /// Lower bound of the height range, 0 without one.
+    /// Lower bound of the height range, or 0 if there is none.
     pub height_min: f64,
-    /// Lower bound of the weight range, 0 without one.
+    /// Lower bound of the weight range, or 0 if there is none.
     pub weight_min: f64,
-    /// Skills it learns, in the pack's order.
+    /// Skills that the species can learn, in pack order.
     pub learnable: Vec<Learnable>,
-    /// What its pets may be, if the pack says so.
+    /// Possible genders, if the pack specifies them.
     pub genders: Option<&'static [Gender]>,
-    /// Marks it may have as ability.
+    /// Marks allowed as its ability.
     pub abilities: Vec<Arc<str>>,
-    /// Marks it may have as emblem.
+    /// Marks allowed as its emblem.
     pub emblems: Vec<Arc<str>>,
 }
 
-/// A skill that a species learns.
+/// A skill that a species can learn.
 #[derive(Clone, Debug)]
 pub struct Learnable {
     /// The skill's data id.
     pub skill: Arc<str>,
-    /// From which level on.
+    /// Minimum level.
     pub level: u32,
 }
 
-/// A kind of skill.
+/// A skill definition.
 #[derive(Clone, Debug)]
 pub struct Skill {
     /// Data id, `skill_…`.
     pub id: Arc<str>,
-    /// Its element.
+    /// Element of the skill.
     pub element: Element,
-    /// What kind.
+    /// Category of the skill.
     pub category: Category,
-    /// Whom it aims at.
+    /// Target of the skill.
     pub target: Target,
-    /// What the damage grows with.
+    /// Power, which scales the damage.
     pub power: u32,
-    /// Cost.
+    /// Rage cost.
     pub rage: u32,
-    /// Percent.
+    /// Accuracy, in percent.
     pub accuracy: u32,
-    /// Higher goes first.
+    /// Priority. Higher values go first.
     pub priority: i32,
     /// Hits per use, at least 1.
     pub multihit: Multihit,
-    /// Never misses.
+    /// Whether the skill never misses.
     pub sure_hit: bool,
-    /// Free words.
+    /// Free-form tags.
     pub tags: Arc<[Arc<str>]>,
 }
 
 impl Pack {
-    /// Reads the pack in this folder.
+    /// Loads the pack in a directory.
     pub fn from_folder(folder: &Path) -> Result<Self, PackError> {
         files::load(&|path| files::read_file(&folder.join(path)), &rulesets::read(folder)?)
     }
 
-    /// Our own small pack, which is part of the binary.
+    /// Returns the small starter pack that is embedded in the binary.
     pub fn starter() -> Self {
         let pack = files::load(&files::read_embedded, &rulesets::Files::new());
-        let mut pack = pack.expect("a test reads the embedded pack");
-        // Nobody has a copy of it.
+        let mut pack = pack.expect("the embedded pack is validated by a test");
+        // The embedded pack has no copies with other line endings.
         pack.former_names.iter_mut().for_each(|names| names.others.clear());
         pack
     }
 
-    /// The same pack as older servers played it, if they had another chart for it.
+    /// Returns this pack as older servers ran it, if they used a different element chart for it.
     pub fn former(&self) -> Option<Self> {
         let names = self.former_names.clone()?;
         Some(Self { names, former_names: None, chart: ElementChart::former(), ..self.clone() })
     }
 
-    /// What battles with this pack and the built-in rules are pinned to.
+    /// Returns the reference to which battles with this pack and the built-in rules are pinned.
     pub fn reference(&self) -> PackRef {
         PackRef { engine: ENGINE.into(), digest: self.names.digest }
     }
 
-    /// By what else it may be known to a cluster that was made with copies of other line ends.
+    /// Returns the references used by clusters created from copies with other line endings.
     pub fn other_references(&self) -> impl Iterator<Item = PackRef> {
         self.names.others.iter().map(|digest| PackRef { engine: ENGINE.into(), digest: *digest })
     }
 
-    /// Whether battles that are pinned so are played with this pack.
+    /// Whether `reference` refers to this pack.
     pub fn is(&self, reference: &PackRef) -> bool {
         *reference == self.reference() || self.other_references().any(|other| other == *reference)
     }
 
-    /// What is left out; say so at start.
+    /// Returns the counts of ignored features, for logging at startup.
     pub fn ignored(&self) -> Ignored {
         self.ignored
     }
 
-    /// The data files without any entry: probably copies that were cut short.
+    /// Returns the data files that have no entries, which are probably truncated copies.
     pub fn empty_files(&self) -> &[String] {
         &self.empty_files
     }
 
-    /// A species by its data id.
+    /// Looks up a species by data id.
     pub fn species(&self, id: &str) -> Option<&Species> {
         self.species.get(id)
     }
 
-    /// A skill by its data id.
+    /// Looks up a skill by data id.
     pub fn skill(&self, id: &str) -> Option<&Skill> {
         self.skills.get(id)
     }
 
-    /// All species, ordered by data id.
+    /// Returns all species, ordered by data id.
     pub fn all_species(&self) -> impl Iterator<Item = &Species> {
         self.species.values()
     }
 
-    /// All skills, ordered by data id.
+    /// Returns all skills, ordered by data id.
     pub fn all_skills(&self) -> impl Iterator<Item = &Skill> {
         self.skills.values()
     }
 
-    /// The element chart.
+    /// Returns the element chart.
     pub fn chart(&self) -> &ElementChart {
         &self.chart
     }
 
-    /// Under which conditions players meet.
+    /// Returns the rule sets under which players are matched.
     pub fn rule_sets(&self) -> &RuleSets {
         &self.rule_sets
     }
 
-    /// A mark's id as the pack spells it, if any species may have it as ability or emblem.
+    /// Returns the pack's copy of a mark id, if any species allows it as an ability or emblem.
     pub fn mark(&self, id: &str) -> Option<&Arc<str>> {
         self.marks.get(id)
     }
 
-    /// Whether everything a team names exists.
+    /// Whether every species, skill and mark in a team exists in the pack.
     pub fn knows(&self, team: &Team) -> bool {
         team.team.iter().all(|pet| {
             let marks = [&pet.ability, &pet.emblem];

@@ -1,31 +1,31 @@
-//! A client's half of [`super::delta`], for tests: applies deltas the way the usual patcher does.
+//! Client-side counterpart of [`super::delta`], for tests. Applies deltas as jsondiffpatch does.
 //!
-//! Like that library it trusts the delta: old values are not compared, and `[new]` on an existing
-//! key overwrites. Unlike it, it fails loudly on a form that the contract doesn't name.
+//! Like that library, it trusts the delta: old values are not compared, and `[new]` overwrites an existing key. Unlike
+//! the library, it panics on any form that the contract does not define.
 
 use serde_json::{Map, Value};
 
-/// Applies one delta to a client's copy.
+/// Applies a delta to a client's copy of the state.
 pub(crate) fn patch(state: &mut Value, delta: &Value) {
     match delta {
         Value::Array(change) => match change.as_slice() {
             [new] | [_, new] => *state = new.clone(),
-            other => panic!("no change of a value: {other:?}"),
+            other => panic!("not a value change: {other:?}"),
         },
         Value::Object(delta) if delta.get("_t") == Some(&Value::from("a")) => {
-            patch_array(state.as_array_mut().expect("an array is patched"), delta);
+            patch_array(state.as_array_mut().expect("an array delta applies to an array"), delta);
         }
         Value::Object(delta) => {
-            patch_object(state.as_object_mut().expect("an object is patched"), delta);
+            patch_object(state.as_object_mut().expect("an object delta applies to an object"), delta);
         }
-        other => panic!("no delta: {other}"),
+        other => panic!("not a delta: {other}"),
     }
 }
 
 fn patch_object(state: &mut Map<String, Value>, delta: &Map<String, Value>) {
     for (key, change) in delta {
         if is_removal(change) {
-            state.remove(key).expect("only what is there is removed");
+            state.remove(key).expect("the removed key exists");
         } else {
             patch(state.entry(key).or_insert(Value::Null), change);
         }

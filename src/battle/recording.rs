@@ -1,7 +1,7 @@
-//! Records a battle for its report: all messages and the last state, with nothing hidden.
+//! Records a battle for its report: all messages and the final state, with nothing hidden.
 //!
-//! A scripted battle is recorded by its home while it is played, because a replay would cost as much CPU as the battle.
-//! The report is rendered by a replay only if there is no such recording, for example after a failover.
+//! The coordinator records a scripted battle as it is played, because a replay would cost as much CPU time as the
+//! battle. The report is only rendered by a replay if there is no such recording, for example after a failover.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,11 +12,11 @@ use serverv2_machine::{Digest, RoomId};
 use super::engine::Viewer;
 use super::replica::Replica;
 
-/// Key in a scripted battle's last state that holds everything needed to replay it.
+/// Key in a scripted battle's final state that holds everything needed to replay it.
 pub const RECORD_KEY: &str = "$record";
-/// Bytes of messages recorded of a live battle; a longer one is rendered by a replay.
+/// Maximum bytes of messages recorded for a live battle. A longer battle is rendered by a replay.
 pub(super) const LIVE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Bytes of finished recordings that wait for the renderer; the oldest are dropped.
+/// Maximum total bytes of finished recordings waiting for the renderer. The oldest are dropped first.
 const WAITING_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Collects a replica's messages as a JSON array.
@@ -27,14 +27,14 @@ pub struct Recorder {
 
 /// A recorded battle, as JSON.
 pub struct Recording {
-    /// An array of the messages.
+    /// JSON array of the messages.
     pub messages: Vec<u8>,
-    /// The state after them.
+    /// The final state.
     pub state: Vec<u8>,
 }
 
 impl Recorder {
-    /// Records a replica that has not started, from message number `from` on and up to `bytes_max`.
+    /// Starts recording a replica that has not started, from message number `from` and up to `bytes_max` bytes.
     pub fn start(replica: &mut Replica, from: u64, bytes_max: usize) -> Self {
         let messages = Arc::new(Mutex::new(vec![b'[']));
         let (shared, mut number) = (messages.clone(), 0);
@@ -47,18 +47,18 @@ impl Recorder {
             if text.len() > 1 {
                 text.push(b',');
             }
-            // Writing JSON values into memory can't fail.
+            // Writing JSON values to memory cannot fail.
             let _ = serde_json::to_writer(&mut *text, message);
         }));
         Self { messages, bytes_max }
     }
 
-    /// Whether it has passed its limit and misses messages.
+    /// Whether the recorder has exceeded its limit and is dropping messages.
     pub fn is_full(&self) -> bool {
         self.messages.lock().len() > self.bytes_max
     }
 
-    /// Stops recording; `None` if it is full.
+    /// Stops recording. Returns `None` if the limit was exceeded.
     pub fn finish(self, replica: &mut Replica) -> Option<Recording> {
         replica.stop_observing();
         if self.is_full() {
@@ -78,7 +78,7 @@ impl Recorder {
     }
 }
 
-/// Finished recordings on their way from the battle workers to the renderer, oldest first.
+/// Queue of finished recordings from the battle workers to the renderer, oldest first.
 #[derive(Default)]
 pub struct Recordings(Mutex<VecDeque<(RoomId, Digest, Recording)>>);
 
@@ -94,7 +94,7 @@ impl Recordings {
         }
     }
 
-    /// Takes a room's recording, if it has the digest that the Raft log recorded.
+    /// Removes a room's recording, and returns it if its digest matches the committed one.
     pub fn take(&self, room: RoomId, digest: Digest) -> Option<Recording> {
         let mut waiting = self.0.lock();
         let at = waiting.iter().position(|(of, ..)| *of == room)?;

@@ -1,9 +1,9 @@
-//! One battle as this node plays it: consumes the numbered inputs, tells the sockets held here what
-//! they may see, and says when the log has to move on.
+//! This node's replica of a battle. It consumes numbered inputs, sends each local socket what it may see, and reports
+//! when a command must be proposed.
 //!
-//! A replica decides nothing. It is a function of the set-up and the inputs; two nodes with equal
-//! inputs send equal messages. What it *proposes* (time passed, the battle is over) applies only if no
-//! other input came in between, so proposing twice does no harm.
+//! A replica makes no decisions. It is a function of the setup and the inputs, so two nodes with equal inputs send
+//! equal messages. Its proposals (time has passed, the battle has ended) only apply if no other input arrived in
+//! between, so duplicates are harmless.
 
 mod checkpoint;
 mod stage;
@@ -25,65 +25,65 @@ use super::engine::{
 use super::message::OnWire;
 use super::view::View;
 
-/// Inputs of one seat that a player can repeat at will (animations, ready, replaced choices) in one
-/// battle; beyond it the gateway refuses them, so that nobody can exhaust
-/// [`serverv2_machine::limits::INPUTS_MAX`] to escape a defeat.
+/// Maximum number of repeatable inputs (animations, ready, replaced choices) per seat and battle. The gateway rejects
+/// further ones, so that a player cannot exhaust [`serverv2_machine::limits::INPUTS_MAX`] to avoid a defeat.
 pub const SEAT_OPTIONAL_INPUTS_MAX: u32 = 1_500;
 
-/// Multiplies the rules' CPU limit in a replay: these inputs passed the limit once, and a slower node must not fail them.
+/// Multiplier for the rules' CPU limit during a replay. These inputs passed the limit once, and must not fail on a
+/// slower node.
 pub const REPLAY_CPU_FACTOR: u32 = 10;
 
-/// After so many inputs each replica remembers the digest of all events so far, for others to compare.
+/// Interval, in inputs, at which a replica stores the digest of all events so far for comparison with other replicas.
 pub const DIGEST_EVERY: u32 = 16;
-/// How many of those digests are remembered; of what is older nobody can be told whether it differs.
+/// Number of those digests that are kept. Older ones can no longer be compared.
 const DIGESTS_KEPT: usize = 8;
 
-/// A socket that watches a battle from a seat.
+/// A socket that receives a battle's messages for one seat.
 pub trait Audience: Send + Sync {
-    /// Which socket.
+    /// Returns the socket's id.
     fn id(&self) -> &SocketId;
-    /// One message, as this viewer may see it.
+    /// Sends a message, rendered for this viewer.
     fn battle_event(&self, message: &OnWire<'_>);
-    /// The room is over.
+    /// Sends notice that the room is closed.
     fn room_closed(&self, room: RoomId);
-    /// Clocks as they stand: the client counts on from there.
+    /// Sends the current clocks, from which the client counts down.
     fn clocks(&self, clocks: &[ClockSnapshot]);
-    /// The battle as it is: what follows goes on from this state.
+    /// Sends the full state, on which subsequent deltas are based.
     fn state(&self, room: RoomId, state: &View);
-    /// The same, with both players' clocks, to a socket that came to a battle which was there before it.
+    /// Like `state`, but with both players' clocks, for a socket that rejoins an existing battle.
     fn returned(&self, room: RoomId, state: &View, clocks: &[ClockSnapshot; 2]);
 }
 
-/// What an input came to here.
+/// Result of applying an input to this replica.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum InputResult {
-    /// Marked ready.
+    /// The player was marked as ready.
     Ready,
-    /// What the engine said to a choice.
+    /// The engine's verdict on a choice.
     Choice(Verdict),
-    /// What the engine said to an animation.
+    /// The engine's reply to the start of an animation.
     Animation(AnimationStart),
-    /// Nothing to say.
+    /// The input has no result.
     Done,
 }
 
-/// Called once with what an input came to; `None` if this replica will never know.
+/// Callback that is called once with an input's result, or with `None` if this replica will never have it.
 pub type OnInput = Box<dyn FnOnce(Option<&InputResult>) + Send>;
 
-/// Called with each message as an observer sees it, to whom nothing is hidden.
+/// Callback that is called with each message as rendered for an observer, with nothing hidden.
 pub type OnMessage = Box<dyn FnMut(&OnWire<'_>) + Send>;
 
-/// See the module's text.
+/// A battle's local replica, with its attached sockets.
 pub struct Replica {
     room: RoomId,
     setup: Arc<BattleSetup>,
     battle: Box<dyn Battle>,
     ready: [bool; 2],
-    /// By input number less one.
+    /// Result of each input, indexed by input number minus one.
     results: Vec<InputResult>,
     waiting: BTreeMap<u32, Vec<OnInput>>,
     optional: [u32; 2],
-    /// By input number, every [`DIGEST_EVERY`]; the last [`DIGESTS_KEPT`].
+    /// The last [`DIGESTS_KEPT`] digests with their input numbers, taken every [`DIGEST_EVERY`] inputs.
     digests: VecDeque<(u32, Digest)>,
     progress: Progress,
     stage: Stage,
@@ -91,7 +91,7 @@ pub struct Replica {
 }
 
 impl Replica {
-    /// A battle before its first input. The error is the same on every node.
+    /// Creates a replica before its first input. An error is the same on every node.
     pub fn new(
         room: RoomId,
         setup: Arc<BattleSetup>,
@@ -116,12 +116,12 @@ impl Replica {
         })
     }
 
-    /// Lets an observer watch a battle that has not begun.
+    /// Attaches an observer to a battle that has not started.
     pub fn observe(&mut self, tell: OnMessage) {
         self.observe_as(Viewer::Observer, tell);
     }
 
-    /// Lets a viewer watch from the current state on.
+    /// Attaches an observer with this viewer's perspective, starting from the current state.
     pub fn observe_as(&mut self, viewer: Viewer, tell: OnMessage) {
         self.stage.observe(viewer, tell, self.battle.as_ref());
     }
@@ -139,63 +139,63 @@ impl Replica {
         }
     }
 
-    /// The room it belongs to.
+    /// Returns the room id.
     pub fn room(&self) -> RoomId {
         self.room
     }
 
-    /// What the battle started from.
+    /// Returns the battle's setup.
     pub fn setup(&self) -> &Arc<BattleSetup> {
         &self.setup
     }
 
-    /// The battle itself, to be looked at.
+    /// Returns the battle, for read-only queries.
     pub fn battle(&self) -> &dyn Battle {
         self.battle.as_ref()
     }
 
-    /// Number of the last input consumed.
+    /// Returns the number of the last input consumed.
     pub fn last_input(&self) -> u32 {
-        u32::try_from(self.results.len()).expect("the machine bounds a battle's inputs")
+        u32::try_from(self.results.len()).expect("the state machine limits the number of inputs")
     }
 
-    /// What the battle waits for.
+    /// Returns the battle's status.
     pub fn progress(&self) -> &Progress {
         &self.progress
     }
 
-    /// The end, once this replica has seen it, with the digest of all events up to it.
+    /// Returns the outcome and the digest of all events, once the battle has ended on this replica.
     pub fn end(&self) -> Option<(Outcome, Digest)> {
         self.progress.result.map(|outcome| (outcome, self.stage.digest()))
     }
 
-    /// Digest of all events so far.
+    /// Returns the digest of all events so far.
     pub fn digest(&self) -> Digest {
         self.stage.digest()
     }
 
-    /// Digest of all events up to this input, if it is one of those remembered.
+    /// Returns the digest of all events up to this input, if it is still stored.
     pub fn digest_at(&self, number: u32) -> Option<Digest> {
         self.digests.iter().find(|(at, _)| *at == number).map(|(_, digest)| *digest)
     }
 
-    /// The newest digest remembered, and up to which input it is.
+    /// Returns the newest stored digest and its input number.
     pub fn last_digest(&self) -> Option<(u32, Digest)> {
         self.digests.back().copied()
     }
 
-    /// Whether this player has said to be ready.
+    /// Whether this player has reported that they are ready.
     pub fn is_ready(&self, seat: Seat) -> bool {
         self.ready[seat.index()]
     }
 
-    /// Whether one more input of a kind that can be repeated at will may be proposed for this seat.
+    /// Whether another repeatable input may be proposed for this seat.
     pub fn admits_optional(&self, seat: Seat) -> bool {
         self.optional[seat.index()] < SEAT_OPTIONAL_INPUTS_MAX
     }
 
-    /// Consumes the next input. One that was consumed before is ignored; a gap is reported, and the
-    /// caller must fetch what is missing.
+    /// Consumes the next input. Duplicates are ignored. A gap is an error, and the caller must fetch the missing
+    /// inputs.
     pub fn consume(&mut self, input: &NumberedInput) -> Result<(), Gap> {
         let next = self.last_input() + 1;
         if input.number < next {
@@ -272,7 +272,7 @@ impl Replica {
         }
     }
 
-    /// Tells what this input came to: at once if it has been consumed, else when it is.
+    /// Calls `waiter` with an input's result: immediately if the input has been consumed, and otherwise when it is.
     pub fn on_input(&mut self, number: u32, waiter: OnInput) {
         match number.checked_sub(1).and_then(|place| self.results.get(place as usize)) {
             Some(result) => waiter(Some(result)),
@@ -280,8 +280,8 @@ impl Replica {
         }
     }
 
-    /// A socket watches from this seat from now on; a former one of the seat no longer does. One that
-    /// watches already goes on. `returned`: it is told how things stand, with the clocks at this time.
+    /// Attaches a socket to a seat, replacing the previous one. Does nothing if it is already attached. If `returned`
+    /// is set, the socket is sent the current state and the clocks at that time.
     pub fn attach(
         &mut self,
         seat: Seat,
@@ -296,43 +296,44 @@ impl Replica {
         self.stage.attach((self.room, seat), audience, self.battle.as_ref(), last, returned);
     }
 
-    /// The page of this socket has been loaded, perhaps anew: it plays what follows, and shows no clocks yet.
+    /// Records that this socket's client has loaded or reloaded the battle. The client will process subsequent
+    /// messages, and has no clocks yet.
     pub fn loaded(&mut self, seat: Seat, page: &dyn Audience, now: LogTime, wall: WallTime) {
         let runs = self.ready == [true; 2] && self.progress.result.is_none();
         let clocks = runs.then(|| self.battle.clocks(now, wall));
         self.stage.loaded(seat, page, clocks.map(|clocks| of_seat(clocks, seat)));
     }
 
-    /// Shows the battle once more to players who came back and whose pages may not have recovered, if it is time.
+    /// Resends the state, when due, to players who reconnected and whose clients may not have recovered.
     pub fn show_again(&mut self, now: LogTime) {
         if !self.broken {
             self.stage.show_again(self.room, self.battle.as_ref(), now);
         }
     }
 
-    /// Those players, with their seats.
+    /// Returns the seats and sockets of the clients that may not have recovered.
     pub fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn Audience>)> {
         self.stage.frozen()
     }
 
-    /// Whether a socket watches.
+    /// Whether any socket is attached.
     pub fn is_watched(&self) -> bool {
         self.stage.is_watched()
     }
 
-    /// Before its first input: stands in for another replica of this battle, with those who watch there
-    /// and who wait for what becomes of an input. What they have been told they are not told again.
+    /// Takes over the sockets and input waiters of another replica of this battle. Must be called before the first
+    /// input. Messages that the sockets already have are not resent.
     pub fn stand_in_for(&mut self, other: &mut Self) {
         self.stage.stand_in_for(&mut other.stage);
         self.waiting = std::mem::take(&mut other.waiting);
     }
 
-    /// This socket no longer watches.
+    /// Detaches a socket.
     pub fn detach(&mut self, seat: Seat, socket: &SocketId) {
         self.stage.detach(seat, socket);
     }
 
-    /// The room is over: tells everyone here, and gives who that was. A second call tells nobody.
+    /// Notifies all attached sockets that the room is closed, and returns their ids. A second call notifies none.
     pub fn close(&mut self) -> Vec<SocketId> {
         let told = self.stage.close(self.room);
         for waiter in std::mem::take(&mut self.waiting).into_values().flatten() {
@@ -341,7 +342,7 @@ impl Replica {
         told
     }
 
-    /// The engine has failed on an input: this replica can't go on.
+    /// Marks the replica as unable to continue, because the engine failed on an input.
     pub fn mark_broken(&mut self) {
         self.broken = true;
         self.progress = Progress::default();
@@ -352,34 +353,34 @@ impl Replica {
         self.broken
     }
 
-    /// Why a battle by a studio's own rules can't go on.
+    /// Returns the error that stopped the battle, if its scripted rules have failed.
     pub fn fault(&self) -> Option<&str> {
         self.battle.fault()
     }
 
-    /// How many times as long as usual such rules may compute.
+    /// Sets the multiplier for the compute limit of scripted rules.
     pub fn be_patient(&mut self, times: u32) {
         self.battle.be_patient(times);
     }
 
-    /// For tests: from here on its digests are those of another battle.
+    /// Makes all further digests diverge, for tests.
     #[cfg(feature = "failpoints")]
     pub(super) fn falsify(&mut self) {
         self.stage.falsify();
     }
 
-    /// The choices this player may make now.
+    /// Returns the choices that this player may make now.
     pub fn available(&self, seat: Seat) -> Vec<Selection> {
         self.battle.available(seat)
     }
 
-    /// Both players' clocks at this moment.
+    /// Returns both players' clocks at `now`.
     pub fn timers(&self, now: LogTime, wall: WallTime) -> [TimerState; 2] {
         self.battle.timers(now, wall)
     }
 }
 
-/// What belongs to this side of a pair.
+/// Returns the element of a pair that belongs to `seat`.
 fn of_seat<T>([a, b]: [T; 2], seat: Seat) -> T {
     match seat {
         Seat::A => a,
@@ -387,7 +388,7 @@ fn of_seat<T>([a, b]: [T; 2], seat: Seat) -> T {
     }
 }
 
-/// An input is missing between the last one consumed and this one.
+/// Error returned when inputs are missing between the last one consumed and the given one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Gap;
 

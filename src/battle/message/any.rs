@@ -1,4 +1,4 @@
-//! What any rules may tell, and whom.
+//! Message parts common to built-in and scripted rules: the event and its recipients.
 
 use std::sync::Arc;
 
@@ -12,31 +12,31 @@ use super::super::delta::Delta;
 use super::super::engine::{TrueEnd, Viewer};
 use super::{Event, Message, OnWire};
 
-/// Who may know of a message.
+/// Recipients of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Audience {
-    /// Nobody but this player.
+    /// If set, the only player who receives the message.
     pub only: Option<Seat>,
-    /// How many messages before this one each player has not heard.
+    /// Number of earlier messages that each player did not receive.
     pub unheard: [u64; 2],
 }
 
-/// What happened, by whichever rules.
+/// An event of either kind of rules.
 #[derive(Clone, Debug, PartialEq)]
 pub enum What {
-    /// The built-in ones.
+    /// An event of the built-in rules.
     Pets(Event),
-    /// A studio's own.
+    /// An event of scripted rules.
     Own {
         /// The message's `type`.
         kind: Arc<str>,
-        /// Its `data`: JSON.
+        /// The message's `data`, as JSON.
         data: Arc<str>,
     },
 }
 
 impl What {
-    /// The message's `type`.
+    /// Returns the message's `type`.
     pub fn name(&self) -> &str {
         match self {
             Self::Pets(event) => event.name(),
@@ -44,19 +44,20 @@ impl What {
         }
     }
 
-    /// Whether somebody is asked to choose.
+    /// Whether the event prompts a player to choose.
     pub fn asks(&self) -> bool {
         matches!(self.name(), "TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH")
     }
 
-    /// Whether the use of a skill is over: until they are told so, newer clients keep back what they hear.
+    /// Whether the event ends the execution of a skill. Newer clients buffer messages until they receive it.
     pub fn ends_skill(&self) -> bool {
         self.name() == "SKILL_USE_END"
     }
 }
 
 impl Message {
-    /// The message as this viewer gets it; `None` if it is not for them. Spectators get only what both players get.
+    /// Returns the serialisable form for a viewer, or `None` if the message is not for them. Spectators only get
+    /// messages that both players get.
     pub fn for_viewer<'a>(
         &'a self,
         viewer: Viewer,
@@ -73,8 +74,8 @@ impl Message {
         }
     }
 
-    /// Adds the true reason to a `BATTLE_END` that names another one. Where clients accept any word, it also replaces the
-    /// `surrender` that stands for it.
+    /// Adds the actual reason to a `BATTLE_END` that gives a different one. If the clients accept arbitrary reasons, it
+    /// replaces the placeholder `surrender` instead.
     pub fn name_true_end(&mut self, TrueEnd { reason, fixed_words }: TrueEnd) {
         if self.event.name() != "BATTLE_END" {
             return;

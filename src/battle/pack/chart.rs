@@ -1,7 +1,7 @@
-//! How well elements do against each other.
+//! The element chart: damage multipliers between elements.
 //!
-//! Clients have a chart built in and show its factors on their buttons. The starter pack has the same, and so has each pack
-//! that brings none. Older servers had another one there: [`FORMER`].
+//! Clients have a built-in chart and show its multipliers on their buttons. The starter pack uses the same chart, as
+//! does any pack without its own. Older servers used a different default: [`FORMER`].
 
 use std::collections::BTreeMap;
 
@@ -11,15 +11,16 @@ use super::PackError;
 use super::files::{parse, refuse};
 use crate::battle::view::Element;
 
-/// The chart that clients have built in.
+/// The chart that is built into clients.
 pub(super) const STARTER: &str = include_str!("../packs/starter/elements.yaml");
-/// What stood in its place in older servers. Battles and clusters are pinned to packs with it, so it never changes.
+/// The default chart of older servers. It must never change, because battles and clusters are pinned to packs that use
+/// it.
 pub(super) const FORMER: &str = include_str!("../packs/elements-former.yaml");
 
-/// All factors there are.
+/// All allowed multipliers.
 const FACTORS: [f64; 6] = [0.0, 0.5, 0.75, 1.0, 1.25, 2.0];
 
-/// Factors of hits.
+/// Damage multiplier for each pair of attacking and defending element.
 #[derive(Clone, Debug)]
 pub struct ElementChart([[f64; Element::ALL.len()]; Element::ALL.len()]);
 
@@ -30,19 +31,19 @@ impl Default for ElementChart {
 }
 
 impl ElementChart {
-    /// Factor of a hit with a skill of this element on a pet of that element.
+    /// Returns the multiplier for a skill of element `attacker` against a pet of element `defender`.
     pub fn factor(&self, attacker: Element, defender: Element) -> f64 {
         self.0[attacker as usize][defender as usize]
     }
 
-    /// The one in [`FORMER`].
+    /// Returns the chart defined by [`FORMER`].
     pub(super) fn former() -> Self {
         let mut chart = Self::default();
-        chart.add("elements.yaml", FORMER).expect("a test reads it");
+        chart.add("elements.yaml", FORMER).expect("the embedded chart is validated by a test");
         chart
     }
 
-    /// Takes over what a file says; the rest stays. Gives the number of its factors.
+    /// Applies the multipliers in a file, leaving the others unchanged. Returns how many the file has.
     pub(super) fn add(&mut self, path: &str, text: &str) -> Result<usize, PackError> {
         let rows: BTreeMap<Element, BTreeMap<Element, Spanned<f64>>> = parse(path, text)?;
         let factors = rows.values().map(BTreeMap::len).sum();
@@ -51,7 +52,7 @@ impl ElementChart {
                 let known = FACTORS.into_iter().find(|known| *known == factor.value);
                 let Some(known) = known else {
                     let line = Some(factor.defined.line());
-                    return Err(refuse(path, line, "a factor is 0, 0.5, 0.75, 1, 1.25 or 2"));
+                    return Err(refuse(path, line, "a factor must be 0, 0.5, 0.75, 1, 1.25 or 2"));
                 };
                 self.0[attacker as usize][defender as usize] = known;
             }

@@ -1,4 +1,4 @@
-//! Reading and checking the files of a pack.
+//! Loading and validation of a pack's files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path};
@@ -22,22 +22,22 @@ use crate::battle::team::{Gender, StatPoints};
 use crate::battle::view::{Category, Element, Multihit};
 use crate::text;
 
-/// Largest base stat; keeps damage within range.
+/// Maximum base stat, which keeps damage within range.
 const BASE_STAT_MAX: u32 = 10_000;
-/// Largest power; keeps damage within range.
+/// Maximum skill power, which keeps damage within range.
 const POWER_MAX: u32 = 10_000;
-/// Largest cost and accuracy.
+/// Maximum rage cost and accuracy.
 const PERCENT_MAX: u32 = 1_000;
-/// Largest priority, up or down.
+/// Maximum absolute priority.
 const PRIORITY_MAX: u32 = 1_000;
-/// Most hits of one use: bounds what one turn can send.
+/// Maximum number of hits per skill use, which bounds the messages of one turn.
 const HITS_MAX: u32 = 20;
-/// Highest level of a pet.
+/// Maximum level of a pet.
 const LEVEL_MAX: f64 = 100.0;
-/// YAML nodes of one file.
+/// Maximum number of YAML nodes in a file.
 const NODES_MAX: usize = 2_000_000;
 
-/// Gives a file of the pack as text as it was saved, or why it can't.
+/// Returns the text of a pack file without normalising it, or an error message.
 pub(super) type ReadFile<'a> = &'a dyn Fn(&str) -> Result<String, String>;
 
 /// Reads a file from disk.
@@ -45,7 +45,7 @@ pub(super) fn read_file(path: &Path) -> Result<String, String> {
     text::file::as_saved(&text::file::read_bytes(path, FILE_BYTES_MAX)?)
 }
 
-/// Reads a file of the starter pack out of the binary.
+/// Reads a file of the embedded starter pack.
 pub(super) fn read_embedded(path: &str) -> Result<String, String> {
     match path {
         "pack.json" => Ok(include_str!("../packs/starter/pack.json").to_owned()),
@@ -110,7 +110,7 @@ struct LearnableEntry {
 impl LearnableEntry {
     fn read(self) -> Learnable {
         let level = match self.level {
-            // Some packs write levels that no pet reaches for skills that are learned in other ways.
+            // Some packs use unreachable levels for skills that are learned in other ways.
             Loose::Number(level) if level <= LEVEL_MAX => level as u32,
             _ => 0,
         };
@@ -118,7 +118,7 @@ impl LearnableEntry {
     }
 }
 
-/// What pets may be by the ratio of females to males.
+/// Returns the possible genders for a ratio of females to males.
 fn genders(ratio: Loose) -> Option<&'static [Gender]> {
     match ratio {
         Loose::Nothing => Some(&[Gender::NoGender]),
@@ -154,13 +154,13 @@ struct SkillEntry {
     effect: Vec<String>,
 }
 
-/// Reads `pack.json` and everything it names; the rule sets lie beside it.
+/// Loads `pack.json` and all files that it lists. `rule_sets` holds the pack's rule set files.
 pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackError> {
     let manifest_file = manifest::FILE;
     let manifest: Manifest = ManifestText::read(read)?.parse()?;
     let data = &manifest.data;
     if data.species.len() + data.skills.len() + data.elements.len() > FILES_MAX {
-        return Err(refuse(manifest_file, None, format!("names more than {FILES_MAX} data files")));
+        return Err(refuse(manifest_file, None, format!("lists more than {FILES_MAX} data files")));
     }
     let mut hashes = Hashes::default();
     let read_data = |hashes: &mut Hashes, kind: &str, name: &str| {
@@ -214,16 +214,16 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackEr
         return Err(refuse(
             manifest_file,
             None,
-            "there must be a species and a skill in the files that it names",
+            "the listed files must contain at least one species and one skill",
         ));
     }
     pack.ignored = Ignored { effects: effects.len(), marks: pack.marks.len() };
-    // By their texts: what the files are called says nothing.
+    // Sort by content, because file names must not affect the digest.
     let mut texts: Vec<_> = rule_sets.values().collect();
     texts.sort();
     texts.into_iter().for_each(|text| hashes.add_own("rulesets", text));
     pack.names = hashes.finish();
-    // Servers that told copies apart knew neither this chart nor rule sets.
+    // Servers whose digests depended on line endings had neither this chart nor rule sets.
     if is_starters || !rule_sets.is_empty() {
         pack.names.others.clear();
     }
@@ -233,8 +233,8 @@ pub(super) fn load(read: ReadFile<'_>, rule_sets: &Files) -> Result<Pack, PackEr
     Ok(pack)
 }
 
-/// What a pack is known by: its data, however they were saved. Servers up to 0.1 hashed the files as they were, so
-/// a cluster may know a pack by the digest of a copy with other line ends.
+/// Hashers for a pack's digests. The main digest covers the normalised text. Servers up to 0.1 hashed the files as
+/// saved, so a cluster may refer to a pack by the digest of a copy with other line endings.
 #[derive(Clone, Default)]
 struct Hashes {
     plain: Sha256,
@@ -249,7 +249,7 @@ impl Hashes {
         add_to_digest(&mut self.windows, kind, &plain.replace('\n', "\r\n"));
     }
 
-    /// Adds a part that came with the program.
+    /// Adds text that is hashed identically for all digests, such as an embedded file.
     fn add_own(&mut self, kind: &str, text: &str) {
         for hash in [&mut self.plain, &mut self.saved, &mut self.windows] {
             add_to_digest(hash, kind, text);
@@ -265,7 +265,7 @@ impl Hashes {
     }
 }
 
-/// Each part with its length before it, so that no two packs give the same bytes.
+/// Prefixes each part with its length, so that different packs never produce the same bytes.
 fn add_to_digest(hash: &mut Sha256, kind: &str, text: &str) {
     for part in [kind, text] {
         hash.update((part.len() as u64).to_le_bytes());
@@ -277,7 +277,7 @@ pub(super) fn refuse(file: &str, line: Option<u64>, reason: impl Into<String>) -
     PackError { file: file.to_owned(), line, reason: reason.into() }
 }
 
-/// Where a data file lies in the pack; nothing outside of the pack is ever read.
+/// Returns the path of a data file within the pack. Paths outside the pack are rejected.
 fn data_path(data_dir: &str, name: &str) -> Result<String, PackError> {
     let path = Path::new(data_dir).join(name);
     let inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
@@ -299,7 +299,7 @@ pub(super) fn parse<T: DeserializeOwned>(path: &str, text: &str) -> Result<T, Pa
         budget: serde_saphyr::budget! {
             max_nodes: NODES_MAX,
             max_events: 2 * NODES_MAX,
-            // Hundreds of skills may share one anchor; file size and nodes bound what that can cost.
+            // Hundreds of skills may share one anchor. The limits on file size and nodes bound the cost.
             enforce_alias_anchor_ratio: false,
         },
     };
@@ -307,20 +307,20 @@ pub(super) fn parse<T: DeserializeOwned>(path: &str, text: &str) -> Result<T, Pa
         let line = error.location().map(|location| location.line());
         let mut reason = with_hint(text, line, error.without_snippet().to_string());
         if let Some(tabbed) = line.and_then(|line| tabbed(text, line)) {
-            reason += &format!("; line {tabbed} is indented with a tab: YAML wants blanks");
+            reason += &format!("; line {tabbed} is indented with a tab, but YAML requires spaces");
         }
         refuse(path, line, reason)
     })
 }
 
-/// The line that is indented with a tab, out of this one and its neighbours: YAML's reader stumbles over either.
+/// Finds a tab-indented line among `line` and its neighbours, because the YAML parser may report any of them.
 fn tabbed(text: &str, line: u64) -> Option<u64> {
     let near = (1..).zip(text.lines()).filter(|(number, _)| line.abs_diff(*number) <= 1);
     let mut tabbed = near.filter(|(_, text)| text.trim_start_matches(' ').starts_with('\t'));
     tabbed.next().map(|(number, _)| number)
 }
 
-/// A reason, and what in that line may look right and be the cause.
+/// Appends a hint to `reason` if the line contains a lookalike character that may have caused the error.
 pub(super) fn with_hint(text: &str, line: Option<u64>, reason: String) -> String {
     let line = line.and_then(|line| usize::try_from(line).ok());
     match line.and_then(|line| text::file::lookalike(text, line)) {
@@ -329,17 +329,17 @@ pub(super) fn with_hint(text: &str, line: Option<u64>, reason: String) -> String
     }
 }
 
-/// An id with the right beginning that nothing else has.
+/// Validates that an id has the right prefix and length, and is unique.
 fn checked_id(id: &Spanned<String>, prefix: &str, taken: bool) -> Result<Arc<str>, String> {
     let text = id.value.as_str();
     if !text.starts_with(prefix) {
-        return Err(format!("`{text}` must begin with `{prefix}`"));
+        return Err(format!("`{text}` must start with `{prefix}`"));
     }
     if text.chars().count() > ID_CHARS_MAX {
-        return Err(format!("an id has at most {ID_CHARS_MAX} characters"));
+        return Err(format!("an id must have at most {ID_CHARS_MAX} characters"));
     }
     if taken {
-        return Err(format!("`{text}` is there twice"));
+        return Err(format!("`{text}` is defined twice"));
     }
     Ok(text.into())
 }
@@ -360,7 +360,7 @@ fn add_species(pack: &mut Pack, path: &str, entries: Vec<SpeciesEntry>) -> Resul
         let lower_bound = |range: Option<[f64; 2]>| match range {
             None => Ok(0.0),
             Some([min, max]) if min.is_finite() && max.is_finite() && min <= max => Ok(min),
-            Some(_) => Err(refuse(format!("`{id}` has a range that is none"))),
+            Some(_) => Err(refuse(format!("`{id}` has an invalid height or weight range"))),
         };
         let height_min = lower_bound(entry.height_range)?;
         let weight_min = lower_bound(entry.weight_range)?;
@@ -408,7 +408,7 @@ fn add_skills(
             ("priority", entry.priority.unsigned_abs(), PRIORITY_MAX),
         ];
         if let Some((what, _, max)) = limits.iter().find(|(_, value, max)| value > max) {
-            return Err(refuse(format!("{what} of `{id}` is beyond {max}")));
+            return Err(refuse(format!("{what} of `{id}` exceeds {max}")));
         }
         let multihit = entry.multihit.unwrap_or(Multihit::Fixed(1));
         let (least, most) = match multihit {

@@ -1,4 +1,4 @@
-//! Packs that somebody spoilt: loaded, or refused with the file's name, in bounded time and memory.
+//! Fuzz tests: a corrupted pack must either load or be rejected with a file name, in bounded time and memory.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use super::files::{load, read_embedded};
 use super::*;
 use crate::fuzz::{Slip, slipped, slips};
 
-/// Files of a pack by their names.
+/// A pack's files, by name.
 type Files = BTreeMap<&'static str, String>;
 
 const NAMES: &[&str] = &["pack.json", "species.yaml", "skills.yaml", "elements.yaml"];
 
-/// What is put into files: the characters and words that mean something to YAML and JSON.
+/// Fragments to insert into files: characters and words that are special in YAML and JSON.
 const BITS: &[&str] = &[
     "- ",
     ": ",
@@ -63,7 +63,7 @@ fn starter() -> Files {
     NAMES.iter().map(|name| (*name, read_embedded(name).unwrap())).collect()
 }
 
-/// A small pack with everything a pack can say.
+/// Generates a small pack that uses every kind of entry.
 fn generated(species: usize, skills: usize) -> Files {
     let pack = "{\"id\": \"g\", \"version\": \"1\",\n \"data\": {\"species\": [\"species.yaml\"],\n \
                 \"skills\": [\"skills.yaml\"], \"elements\": [\"elements.yaml\"]}}";
@@ -93,7 +93,7 @@ fn loaded(files: &Files) -> Result<Pack, PackError> {
     load(&read, &rulesets::Files::new())
 }
 
-/// A refusal names a file of the pack and, if it is one line's fault, a line that is there.
+/// Asserts that the pack loads, or that the error names one of its files and, if it has one, an existing line.
 fn is_refused_by_name_or_loaded(files: &Files, spoilt: &str) -> Result<(), TestCaseError> {
     match loaded(files) {
         Ok(pack) => prop_assert!(pack.all_species().count() > 0 && pack.all_skills().count() > 0),
@@ -105,9 +105,9 @@ fn is_refused_by_name_or_loaded(files: &Files, spoilt: &str) -> Result<(), TestC
             );
             prop_assert!(!error.reason.is_empty() && !error.reason.contains('\n'), "{error}");
             if let (Some(line), Some(text)) = (error.line, files.get(error.file.as_str())) {
-                // Some parsers count an end of the file as a line, and other breaks as breaks.
+                // Some parsers count the end of the file as a line, and treat other Unicode line breaks as newlines.
                 let lines = text.split(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}']).count();
-                prop_assert!(line <= lines as u64 + 1, "{error}: of {lines} lines");
+                prop_assert!(line <= lines as u64 + 1, "{error}: the file has {lines} lines");
             }
         }
     }
@@ -147,7 +147,7 @@ proptest! {
     }
 }
 
-/// Refused for what one file holds, by that file's name.
+/// Asserts that a pack with this file content is rejected and that the error names the file.
 fn refused(name: &'static str, text: String) -> PackError {
     let mut files = generated(2, 2);
     files.insert(name, text);
@@ -165,7 +165,7 @@ fn aliases_of_aliases_are_refused() {
             text += &format!("- &a{level} [{}]\n", vec![below; 10].join(", "));
         }
         refused("species.yaml", text.clone());
-        // In a place that nobody reads.
+        // The same, under a key that is ignored.
         let hidden = text.replace('\n', "\n    ");
         refused("skills.yaml", format!("- id: skill_0\n  unread:\n    {hidden}\n"));
     }

@@ -1,14 +1,14 @@
-//! Values that packs may spell as they like. The battle rules don't need them, so nobody checked them when packs were first
-//! read, and a pack that was taken once is taken for ever.
+//! Lenient parsing of optional pack values. The battle rules do not need these values, so earlier versions did not
+//! validate them, and a pack that was accepted once must always be accepted.
 
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
-/// A value, as far as it is a number or two, or says that there is none.
+/// A leniently parsed value: a number, a pair of numbers, `null`, or anything else.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) enum Loose {
-    /// Anything else, or not there.
+    /// Any other value, or a missing one.
     #[default]
     Other,
     /// `null`.

@@ -1,4 +1,4 @@
-//! Reads `pack.json`, for packs of data and packs of rules alike.
+//! Reads `pack.json`, for both data packs and scripted packs.
 
 use std::path::Path;
 
@@ -8,14 +8,14 @@ use super::PackError;
 use super::files::{ReadFile, read_file, refuse, with_hint};
 use crate::text;
 
-/// The file's name.
+/// File name of the manifest.
 pub(crate) const FILE: &str = "pack.json";
 
-/// The text of a `pack.json`, whatever its encoding, byte order mark and line ends were.
+/// Text of a `pack.json`, with its encoding, byte order mark and line endings normalised.
 pub(crate) struct ManifestText(String);
 
 impl ManifestText {
-    /// Reads the one in a pack's folder.
+    /// Reads the manifest in a pack directory.
     pub(crate) fn in_folder(folder: &Path) -> Result<Self, PackError> {
         Self::read(&|path| read_file(&folder.join(path)))
     }
@@ -25,12 +25,12 @@ impl ManifestText {
         Ok(Self(text::file::plain(&saved)))
     }
 
-    /// Whether it has this key, judged by its text so that it works for broken JSON, too.
+    /// Whether the text contains this key. It does not parse the text, so it also works for invalid JSON.
     pub(crate) fn mentions(&self, key: &str) -> bool {
         self.0.contains(&format!("\"{key}\""))
     }
 
-    /// The fields that the caller needs.
+    /// Deserialises the fields that the caller needs.
     pub(crate) fn parse<T: DeserializeOwned>(&self) -> Result<T, PackError> {
         serde_json::from_str(&self.0).map_err(|error| {
             let line = Some(error.line() as u64);

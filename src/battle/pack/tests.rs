@@ -1,4 +1,4 @@
-//! What packs may be, and what broken ones are told.
+//! Tests for valid packs and for the error messages of invalid ones.
 
 use std::collections::BTreeSet;
 
@@ -49,7 +49,7 @@ const SKILLS: &str = "
   effect: []
 ";
 
-/// A pack out of these texts, read from a real folder.
+/// Writes these texts to a temporary directory and loads them as a pack.
 fn load(pack: &str, species: &str, skills: &str) -> Result<Pack, PackError> {
     load_bytes(pack.as_bytes(), species.as_bytes(), skills.as_bytes())
 }
@@ -156,19 +156,19 @@ fn a_broken_pack_is_refused_with_file_line_and_reason() {
             "pack.json: `d/../x.yaml` is",
         ),
         (&PACK.replace("\"d\"", "\"/etc\""), SPECIES, SKILLS, "pack.json: `/etc/species.yaml` is"),
-        (PACK, "[]", SKILLS, "pack.json: there must be a species"),
+        (PACK, "[]", SKILLS, "pack.json: the listed files must contain at least one species"),
         (PACK, &SPECIES.replace("Fire", "Lava"), SKILLS, "d/species.yaml:4: unknown variant"),
         (
             PACK,
             &SPECIES.replace("pet_b", "pet_a"),
             SKILLS,
-            "d/species.yaml:12: `pet_a` is there twice",
+            "d/species.yaml:12: `pet_a` is defined twice",
         ),
         (
             PACK,
             &SPECIES.replace("pet_b", "b"),
             SKILLS,
-            "d/species.yaml:12: `b` must begin with `pet_`",
+            "d/species.yaml:12: `b` must start with `pet_`",
         ),
         (PACK, &SPECIES.replace("hp: 1", "hp: -1"), SKILLS, "d/species.yaml:5: "),
         (PACK, &SPECIES.replace("hp: 1", "hp: 10001"), SKILLS, "d/species.yaml:2: a base stat"),
@@ -176,7 +176,7 @@ fn a_broken_pack_is_refused_with_file_line_and_reason() {
             PACK,
             &SPECIES.replace("[2, 3.5]", "[4, 3.5]"),
             SKILLS,
-            "d/species.yaml:2: `pet_a` has a range",
+            "d/species.yaml:2: `pet_a` has an invalid height or weight range",
         ),
         (PACK, SPECIES, &SKILLS.replace("power: 40", "power: 99999"), "d/skill.yaml:3: power of"),
         (PACK, SPECIES, &SKILLS.replace("[2, 5]", "[5, 2]"), "d/skill.yaml:12: `skill_b` must hit"),
@@ -197,13 +197,13 @@ fn a_broken_pack_is_refused_with_file_line_and_reason() {
             &PACK.replace("\"marks\": [\"unread.yaml\"]", "\"elements\": [\"elements.yaml\"]"),
             SPECIES,
             SKILLS,
-            "d/elements.yaml:1: a factor is 0, ",
+            "d/elements.yaml:1: a factor must be 0, ",
         ),
     ];
     for (pack, species, skills, expected) in table {
         let error = load(pack, species, skills).unwrap_err().to_string();
         assert!(error.starts_with(expected), "{expected} :: {error}");
-        assert!(!error.contains('\n'), "one line for the log: {error}");
+        assert!(!error.contains('\n'), "the error fits on one log line: {error}");
     }
 }
 
@@ -212,7 +212,7 @@ fn what_looks_right_in_a_broken_pack_is_named() {
     for (wrong, hint) in [
         ("  element:\u{a0}Fire", "is U+00A0 in that line meant? It only looks like a blank"),
         ("  element：Fire", "is U+FF1A in that line meant? It only looks like `:`"),
-        ("\telement: Fire", "line 4 is indented with a tab: YAML wants blanks"),
+        ("\telement: Fire", "line 4 is indented with a tab, but YAML requires spaces"),
     ] {
         let species = SPECIES.replacen("  element: Fire", wrong, 1);
         let error = load(PACK, &species, SKILLS).unwrap_err();
@@ -249,7 +249,7 @@ fn only_rule_sets_of_its_own_make_another_pack_and_their_names_do_not() {
 #[test]
 fn a_pack_is_the_same_however_its_files_were_saved() {
     let clean = load(PACK, SPECIES, SKILLS).unwrap();
-    // Clusters know packs by such digests: one of a clean file never changes.
+    // Clusters refer to packs by these digests, so the digest of a normalised file must never change.
     let known = [clean.reference(), clean.former().unwrap().reference()];
     assert_eq!(known.map(|pack| pack.digest.to_string()), ["a1f899013c3b", "26ee9ecfe7ae"]);
     let windows = |text: &str| text.replace('\n', "\r\n");
@@ -277,7 +277,7 @@ fn a_pack_is_the_same_however_its_files_were_saved() {
 #[test]
 fn a_copy_with_other_line_ends_is_known_to_a_cluster_that_was_made_with_one() {
     let windows = |text: &str| text.replace('\n', "\r\n");
-    // As servers up to 0.1 reckoned it: over the files as they were.
+    // The digest as computed by servers up to 0.1, over the files as saved.
     let before = |species: &str, skills: &str| {
         let mut hash = Sha256::default();
         for part in ["species", species, "skills", skills, "elements", chart::FORMER] {
@@ -325,16 +325,16 @@ fn a_pack_may_have_only_so_much_of_everything() {
     assert_eq!(reason(too_many), "more than 20000 skills");
     assert_eq!(
         reason(load(PACK, &id(ID_CHARS_MAX + 1), SKILLS)),
-        "an id has at most 64 characters"
+        "an id must have at most 64 characters"
     );
     let lists = |count| load(&files(count).replace(",]", "]"), SPECIES, SKILLS);
-    assert!(!reason(lists(FILES_MAX)).contains("more than"), "it lacks a file");
-    assert_eq!(reason(lists(FILES_MAX + 1)), "names more than 64 data files");
+    assert!(!reason(lists(FILES_MAX)).contains("more than"), "the error is about a missing file");
+    assert_eq!(reason(lists(FILES_MAX + 1)), "lists more than 64 data files");
 }
 
 #[test]
 fn a_chart_of_its_own_stays_what_it_is() {
-    // As a copy of the starter pack had it.
+    // Use the chart that an old copy of the starter pack has.
     let read = |name: &str| match name {
         "elements.yaml" => Ok(chart::FORMER.to_owned()),
         _ => files::read_embedded(name),

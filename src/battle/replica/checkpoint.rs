@@ -1,6 +1,7 @@
-//! A replica's checkpoint: a format byte, then deflated JSON.
+//! Replica checkpoints, encoded as a format byte followed by deflated JSON.
 //!
-//! A checkpoint is only a shortcut. If it can't be read or loaded, the battle is replayed from its first input.
+//! A checkpoint is only an optimisation. If it cannot be decoded or loaded, the battle is replayed from its first
+//! input.
 
 use std::collections::VecDeque;
 use std::io::{BufReader, Read as _, Write as _};
@@ -19,7 +20,7 @@ use super::stage::SavedStage;
 use super::{InputResult, REPLAY_CPU_FACTOR, Replica};
 
 const FORMAT: u8 = 1;
-/// Bytes of the JSON that are read at most.
+/// Maximum size of the inflated JSON, in bytes.
 const TEXT_BYTES_MAX: u64 = 64 * 1024 * 1024;
 
 #[derive(Serialize, Deserialize)]
@@ -32,7 +33,7 @@ struct Saved {
 }
 
 impl Replica {
-    /// A checkpoint after the last input, if the battle has one and it is due.
+    /// Returns a checkpoint after the last input, if the battle supports checkpoints and one is due.
     pub fn checkpoint_if_due(&mut self) -> Option<Checkpoint> {
         let saved = Saved {
             battle: self.battle.save_if_due()?,
@@ -46,7 +47,7 @@ impl Replica {
         Some(Checkpoint { after: self.last_input(), bytes: encoder.finish().ok()? })
     }
 
-    /// A replica for a replay: at the checkpoint if that can be loaded, else before the first input.
+    /// Creates a replica for a replay: at the checkpoint if it can be loaded, and otherwise before the first input.
     pub fn resume(
         room: RoomId,
         setup: &Arc<BattleSetup>,
@@ -63,7 +64,7 @@ impl Replica {
         match checkpoint.map_or(Ok(()), |checkpoint| replica.load(&checkpoint.bytes)) {
             Ok(()) => Ok(replica),
             Err(error) => {
-                seldom!(warn, ""; room.id = %room, error, "a checkpoint can't be loaded: the battle is replayed from its start");
+                seldom!(warn, ""; room.id = %room, error, "cannot load a checkpoint; replaying the battle from the start");
                 fresh()
             }
         }
@@ -71,7 +72,7 @@ impl Replica {
 
     fn load(&mut self, bytes: &[u8]) -> Result<(), String> {
         let Some((&FORMAT, deflated)) = bytes.split_first() else {
-            return Err("it has an unknown format".to_owned());
+            return Err("unknown checkpoint format".to_owned());
         };
         let text = BufReader::new(DeflateDecoder::new(deflated).take(TEXT_BYTES_MAX));
         let text = std::io::read_to_string(text).map_err(|error| error.to_string())?;

@@ -1,9 +1,10 @@
-//! The chart that clients have built in, line by line.
+//! Checks the starter chart against the one built into clients, row by row.
 
 use super::*;
 use crate::battle::view::Element::{self, *};
 
-/// A skill's element, and which pets' elements it hits with 2, 0.5 and 0. All other ordinary ones: 1.
+/// A skill's element, and the pet elements that it hits with multipliers 2, 0.5 and 0. All other ordinary elements take
+/// 1.
 type Row = (Element, &'static [Element], &'static [Element], &'static [Element]);
 
 const ORDINARY: &[Row] = &[
@@ -39,7 +40,7 @@ const ORDINARY: &[Row] = &[
 
 const HIGH: [Element; 5] = [Ancient, Divine, Miracle, Holy, ElfKing];
 
-/// Skills of the high elements: on ordinary pets, then on those of the high ones in their order.
+/// Multipliers of the high elements' skills: against ordinary pets, then against each high element in order.
 const HIGH_ROWS: [(Element, f64, [f64; 5]); 5] = [
     (Ancient, 1.0, [0.5, 0.5, 1.25, 1.0, 0.75]),
     (Divine, 0.75, [0.75, 0.75, 1.25, 0.75, 0.75]),
@@ -96,6 +97,6 @@ fn all_six_factors_are_taken_and_no_other() {
     for factor in ["3", "-1", "0.4999", ".inf", ".nan"] {
         let text = format!("Water:\n  Ice: {factor}");
         let error = ElementChart::default().add("e.yaml", &text).unwrap_err().to_string();
-        assert_eq!(error, "e.yaml:2: a factor is 0, 0.5, 0.75, 1, 1.25 or 2", "{factor}");
+        assert_eq!(error, "e.yaml:2: a factor must be 0, 0.5, 0.75, 1, 1.25 or 2", "{factor}");
     }
 }
