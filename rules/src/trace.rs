@@ -1,24 +1,24 @@
-//! Where an exception came from, in the files that the author wrote.
+//! Maps stack traces to the author's source files.
 
 use sourcemap::{DecodedMap, SourceMap, decode_data_url, decode_slice};
 
 use crate::bundle::Bundle;
 
-/// Frames that are told; the innermost come first.
+/// Maximum number of stack frames to report, innermost first.
 const FRAMES_MAX: usize = 20;
-/// Lines before and behind the one where it happened.
+/// Number of context lines before and after the failing line.
 const AROUND: u32 = 2;
 
-/// A place in a source.
+/// A position in a source file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// In which function, if that is known.
+    /// The function name, if known.
     pub function: Option<String>,
-    /// Of the author's file, from 1; without a source map, of the bundle.
+    /// The author's source file or, without a source map, the bundle.
     pub file: String,
-    /// From 1.
+    /// The line, starting at 1.
     pub line: u32,
-    /// From 1.
+    /// The column, starting at 1.
     pub column: u32,
 }
 
@@ -32,7 +32,7 @@ impl std::fmt::Display for Place {
     }
 }
 
-/// Knows from which lines a bundle was made.
+/// Maps positions in a bundle to its original sources.
 pub struct Trace {
     file: String,
     source: std::sync::Arc<str>,
@@ -54,7 +54,7 @@ impl Trace {
         Self { file: bundle.file.clone(), source: bundle.source.clone(), map }
     }
 
-    /// The places in a stack as the interpreter writes it, innermost first. What is not of the bundle is left out.
+    /// Parses an interpreter stack trace into source positions, innermost first. Frames outside the bundle are omitted.
     pub fn places(&self, stack: &str) -> Vec<Place> {
         let places = stack.lines().filter_map(|line| {
             let line = line.trim().strip_prefix("at ")?;
@@ -85,7 +85,7 @@ impl Trace {
         }
     }
 
-    /// The files that the author wrote, as far as they came with the bundle; else the bundle itself.
+    /// Returns the author's source files that the source map includes or, without a source map, the bundle itself.
     pub(crate) fn sources(&self) -> Vec<(&str, &str)> {
         let Some(map) = &self.map else { return vec![(&self.file, &self.source)] };
         let named =
@@ -94,7 +94,7 @@ impl Trace {
         (0..map.get_source_count()).filter_map(named).filter(is_own).collect()
     }
 
-    /// The lines around a place, with their numbers, if the sources came with the bundle.
+    /// Returns the numbered lines around a position, if the bundle includes the source.
     pub fn excerpt(&self, place: &Place) -> Vec<(u32, String)> {
         let text = if place.file == self.file {
             Some(&*self.source)
@@ -111,13 +111,13 @@ impl Trace {
         numbered
             .skip_while(|(number, _)| *number < first)
             .take_while(|(number, _)| *number <= place.line + AROUND)
-            // A minified bundle has one line.
+            // Truncate, because a minified bundle is one very long line.
             .map(|(number, line)| (number, line.chars().take(200).collect()))
             .collect()
     }
 }
 
-/// A source's name without the way to it from the bundle.
+/// Strips the leading `../` and `./` from a source path.
 fn shortened(file: &str) -> &str {
     file.trim_start_matches("../").trim_start_matches("./")
 }

@@ -15,7 +15,7 @@ static PROCESSES: Mutex<BTreeSet<u32>> = Mutex::new(BTreeSet::new());
 /// Resources used by all rules of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Usage {
-    /// Calls answered so far, including replayed ones.
+    /// Calls completed so far, including replayed ones.
     pub calls: u64,
     /// CPU time of those calls.
     pub cpu: Duration,

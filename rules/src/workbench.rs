@@ -1,9 +1,10 @@
-//! A battle on the page on which authors try their rules: both seats, every earlier moment, and new rules in the middle.
+//! The battle behind the workbench page, on which authors try their rules. It shows both seats and every earlier step,
+//! and can switch rules in mid-battle.
 //!
-//! A battle outlives its rules. It is played again by the next ones, up to the first step that they don't let happen. What
-//! came behind that waits for better rules, until somebody plays on.
+//! When the rules change, the battle is replayed with the new ones, up to the first step that they do not allow. The
+//! remaining steps are kept for the next version of the rules, until the author plays a new step.
 //!
-//! Whoever holds a [`Workbench`] says when it is: `at` is in milliseconds since 1970, and what the rules' clock shows.
+//! The caller supplies the time: `at` is the time that the rules see, in milliseconds since the Unix epoch.
 
 mod battle;
 mod chance;
@@ -27,32 +28,32 @@ use crate::pool::Pool;
 use crate::record::Played;
 use crate::runner::Launch;
 
-/// How long loading rules may compute: their author waits.
+/// CPU time limit for loading rules. It is short because the author is waiting.
 const LOAD_MAX: Duration = Duration::from_secs(10);
 
-/// The battle that the authors' page shows.
+/// The state of the workbench page.
 pub struct Workbench {
     launch: Launch,
     limits: Limits,
     rule_sets_of: fn(&Bundle) -> Vec<Json>,
     chance: Chance,
     number: u64,
-    /// By the last rules that could be loaded.
+    /// The battle, played with the last rules that loaded successfully.
     battle: Option<Battle>,
-    /// How many milliseconds loading them took.
+    /// Time taken to load those rules, in milliseconds.
     loaded: u64,
-    /// Why the newest rules can't be loaded.
+    /// The error, if the newest rules failed to load.
     unread: Option<Trouble>,
     replayed: Option<Replayed>,
 }
 
-/// Why something was not done, in a sentence for people.
+/// Error returned when a workbench action is rejected. Holds a human-readable sentence.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct Refusal(String);
 
 impl Workbench {
-    /// Begins a battle by these rules. If they can't be read, `Err` says why, and the next ones begin it.
+    /// Starts a battle with these rules. If `bundle` is a read error, the battle starts at the first successful reload.
     pub fn new(
         launch: Launch,
         bundle: Result<Arc<Bundle>, String>,
@@ -62,7 +63,8 @@ impl Workbench {
         Self::with_rule_sets(launch, bundle, limits, at, |_| Vec::new())
     }
 
-    /// The same, with a function that reads a bundle's rule sets for [`Pool::with_rule_sets`]. The first one is played.
+    /// Like [`Self::new`], with a function that reads a bundle's rule sets for [`Pool::with_rule_sets`]. The first one
+    /// is played.
     pub fn with_rule_sets(
         launch: Launch,
         bundle: Result<Arc<Bundle>, String>,
@@ -79,12 +81,12 @@ impl Workbench {
         bench
     }
 
-    /// Another one with each change.
+    /// Returns the revision number, which increases with every change.
     pub fn number(&self) -> u64 {
         self.number
     }
 
-    /// The battle as it stands.
+    /// Returns the current state, for the page.
     pub fn scene(&self) -> Scene {
         let Self { number, replayed, .. } = *self;
         let fault = self.unread.clone();
@@ -106,11 +108,11 @@ impl Workbench {
         }
     }
 
-    /// New rules are there: the same battle is played again by them. If they can't be read or loaded, it stays as it is.
+    /// Replays the battle with new rules. If they cannot be read or loaded, the battle is unchanged.
     pub fn reload(&mut self, bundle: Result<Arc<Bundle>, String>, at: u64) -> Scene {
         let plays = |bundle| self.battle.as_ref().is_some_and(|battle| battle.is_fine_by(bundle));
         if bundle.as_ref().is_ok_and(plays) {
-            // Some editors write what nobody has changed.
+            // Some editors rewrite a file even if it has not changed.
             return if self.unread.take().is_some() { self.changed(None) } else { self.scene() };
         }
         let bundle = match bundle {
@@ -137,8 +139,8 @@ impl Workbench {
         self.changed(Some(replayed))
     }
 
-    /// Begins another battle: from this seed of 32 hexadecimal digits, or from a new one, and with these of the rules' teams,
-    /// or with the same as before.
+    /// Starts a new battle. `seed` is 32 hexadecimal digits, and defaults to a new seed. `teams` are indexes into the
+    /// rules' teams, and default to those of the previous battle.
     pub fn begin(
         &mut self,
         seed: Option<&str>,
@@ -146,13 +148,13 @@ impl Workbench {
         at: u64,
     ) -> Result<Scene, Refusal> {
         let seed = match seed {
-            Some(digits) => seed_of(digits).ok_or("A seed has 32 hexadecimal digits.")?,
+            Some(digits) => seed_of(digits).ok_or("A seed must be 32 hexadecimal digits.")?,
             None => self.chance.at(at).seed(),
         };
         self.act(|battle, _| {
             let known = battle.pool.about().teams.len();
             if let Some(unknown) = teams.into_iter().flatten().find(|team| *team >= known) {
-                return Err(format!("There is no team {unknown}: the rules bring {known}."));
+                return Err(format!("There is no team {unknown}: the rules define {known}."));
             }
             let setup = Setup::new(&battle.pool, seed, teams.unwrap_or(battle.setup.teams), at);
             *battle = Battle::begin(battle.pool.clone(), setup);
@@ -160,27 +162,27 @@ impl Workbench {
         })
     }
 
-    /// A player chooses one of his choices.
+    /// Plays one of a player's choices.
     pub fn choose(&mut self, seat: usize, choice: &Json, at: u64) -> Result<Scene, Refusal> {
         self.act(|battle, _| battle.take(seat, Some(choice.clone()), at))
     }
 
-    /// A player's time is up.
+    /// Plays a timeout for a player.
     pub fn timeout(&mut self, seat: usize, at: u64) -> Result<Scene, Refusal> {
         self.act(|battle, _| battle.take(seat, None, at))
     }
 
-    /// Whoever is asked chooses by chance, so many times at most. It may be fewer, since somebody waits; ask again then.
+    /// Plays up to `steps` random choices. May play fewer, to keep the page responsive. Call it again to continue.
     pub fn random(&mut self, steps: usize, at: u64) -> Result<Scene, Refusal> {
         self.act(|battle, chance| battle.random(steps, at, chance.at(at)))
     }
 
-    /// Takes back this step and all behind it.
+    /// Undoes this step and all later ones.
     pub fn back(&mut self, step: usize) -> Result<Scene, Refusal> {
         self.act(|battle, _| battle.back(step))
     }
 
-    /// What everybody saw after an earlier step. The battle stays where it is.
+    /// Returns the views after an earlier step, without changing the battle.
     pub fn moment(&mut self, step: usize) -> Result<Arc<Sight>, Refusal> {
         let battle = self.battle.as_mut().ok_or(NO_RULES)?;
         Ok(battle.moment(step)?)
@@ -207,8 +209,8 @@ impl Workbench {
     }
 }
 
-/// What is said to whoever wants to play before there are any rules.
-const NO_RULES: &str = "There are no rules yet that could be loaded.";
+/// Error message for an action attempted before any rules have loaded.
+const NO_RULES: &str = "No rules have been loaded yet.";
 
 impl From<String> for Refusal {
     fn from(sentence: String) -> Self {

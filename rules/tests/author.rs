@@ -1,8 +1,8 @@
-//! What authors find out about their rules: rules with each kind of fault, and battles of before.
+//! Tests of the author tools, on rules with each kind of problem and on recorded battles.
 //!
-//! The transcripts are in `golden/`; `UPDATE_GOLDENFILES=1` writes them again.
+//! The expected output is in `golden/`. `UPDATE_GOLDENFILES=1` regenerates it.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 use std::fs;
 use std::io::Write as _;
@@ -18,7 +18,7 @@ use serverv2_rules::author::{
 use serverv2_rules::record::{Deed, Moment, Played, Player, RECORD_FORMAT, Record, Step};
 use serverv2_rules::{Bundle, Fault, Launch, Limits, Pool};
 
-/// Who takes the last of twelve coins wins. Each player has a secret word.
+/// A game in which the player who takes the last of twelve coins wins. Each player has a secret word.
 const COINS: &str = "\
 // Rules.
 const WORDS = ['amber', 'birch', 'cedar', 'delta'];
@@ -48,13 +48,13 @@ fn pool(source: &str) -> Arc<Pool> {
     Pool::new(Launch::Thread, Arc::new(bundle), Limits::default()).unwrap()
 }
 
-/// The game with something else in one place.
+/// Returns the game with one piece of its source replaced.
 fn changed(from: &str, to: &str) -> Arc<Pool> {
     assert_eq!(COINS.matches(from).count(), 1, "{from}");
     pool(&COINS.replace(from, to))
 }
 
-/// What a test of so many battles finds, and what it writes, with the folder as `PACK`.
+/// Tests `battles` battles and returns the result and the output, with the directory replaced by `PACK`.
 fn tested(pool: &Arc<Pool>, folder: &Path, battles: u64) -> (Tested, String) {
     let options = Test {
         battles: Some(battles),
@@ -79,7 +79,7 @@ fn replayed(pool: &Arc<Pool>, recorded: &Recorded, typed: Option<&str>) -> (Opti
     (replayed.wrong, String::from_utf8(out).unwrap())
 }
 
-/// A battle in which both take three coins each time.
+/// Records a battle in which both players take three coins each turn.
 fn battle(pool: &Arc<Pool>) -> Recorded {
     let player = |id: &str, name: &str, team: &str| Player {
         id: id.into(),
@@ -110,16 +110,17 @@ fn golden(name: &str, text: &str) {
     Mint::new("tests/golden").new_goldenfile(name).unwrap().write_all(text.as_bytes()).unwrap();
 }
 
-/// Lets the fault be found, and gives how many steps it takes to show it.
+/// Asserts that the test finds the problem, and returns the number of steps in the shrunk battle.
 fn found(name: &str, pool: &Arc<Pool>, is: impl Fn(&Wrong) -> bool) -> usize {
     let folder = tempfile::tempdir().unwrap();
     let (tested, out) = tested(pool, folder.path(), 200);
-    let wrong = tested.wrong.unwrap_or_else(|| panic!("{name} is not found: {out}"));
+    let wrong = tested.wrong.unwrap_or_else(|| panic!("{name} was not found: {out}"));
     assert!(is(&wrong), "{name}: {wrong:?}");
     let recorded = Recorded::read(tested.file.as_deref().unwrap()).unwrap();
     assert_eq!(Some(&recorded.record), tested.record.as_ref(), "{name}");
     assert_eq!(recorded.record.fault, Some(wrong.text(pool.bundle())), "{name}");
-    // Whoever has the file sees the same; only where a loop was stopped is another place each time.
+    // Replaying the file shows the same problem. Compare titles only, because a loop is interrupted at a different
+    // position each time.
     let (again, _) = replayed(&pool.afresh().unwrap(), &recorded, None);
     assert_eq!(again.map(|wrong| wrong.title()), Some(wrong.title()), "{name}");
     recorded.record.steps.len()
@@ -198,7 +199,8 @@ fn what_is_kept_outside_the_state_is_found_whatever_it_does() {
     let is_unsteady = |wrong: &Wrong| matches!(wrong, Wrong::Unsteady { .. });
     let outside =
         |from: &str, to: &str| pool(&format!("let kept = 0;\n{}", COINS.replace(from, to)));
-    // One that counts on, one that each battle begins anew, and one that is there only between two choices.
+    // Three globals: one that keeps counting, one that each battle resets, and one that only carries a value between
+    // two choices.
     let counts = outside("{ coins: 12,", "{ coins: 12, number: (kept += 1),");
     assert_eq!(found("a number", &counts, is_unsteady), 0);
     let begins = COINS.replace("const state =", "kept = 0; const state =");
@@ -302,7 +304,7 @@ fn who_steps_through_a_battle_may_look_at_all_and_play_on_from_anywhere() {
         other.display()
     );
     let (wrong, out) = replayed(&pool, &battle(&pool), Some(&typed));
-    assert_eq!(wrong, None, "the battle as it was recorded has no fault");
+    assert_eq!(wrong, None, "the recorded battle has no problem");
     golden("steps.txt", &out.replace(&*folder.path().to_string_lossy(), "PACK"));
     assert_eq!(fs::read_to_string(&other).unwrap(), "somebody's");
     let recorded = Recorded::read(&file).unwrap();
@@ -319,7 +321,7 @@ fn new_rules_are_tried_on_the_battles_of_a_folder() {
     let whole = battle(&old);
     let text = whole.text().unwrap();
     write("1.json", text.as_bytes());
-    // As an editor of Windows saves it, and as its shell does.
+    // Encodings used by Windows editors and by PowerShell.
     write("2 crlf.json", format!("\u{feff}{}", text.replace('\n', "\r\n")).as_bytes());
     let wide: Vec<u8> =
         format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
@@ -355,7 +357,7 @@ fn new_rules_are_tried_on_the_battles_of_a_folder() {
     ] {
         assert_eq!(tried(name, "1.json", &changed(from, to), None), expected, "{name}");
     }
-    // What a server wrote does not say what came of it, but the rules of then know.
+    // A battle exported from a server has no outcome, but the original rules can compute it.
     let other = changed("winner: 1 - turn", "winner: turn");
     let file = "4 without outcome.json";
     let checked = tried("another winner, with the rules of before", file, &other, Some(&old));

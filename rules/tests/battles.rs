@@ -1,6 +1,6 @@
-//! Battles by rules of all kinds, each in a runner.
+//! Tests that run battles with various rules in a runner.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ fn pool(source: &str) -> Arc<Pool> {
     Pool::new(Launch::Thread, bundle(source), Limits::default()).unwrap()
 }
 
-/// A battle that is asked one thing after the other.
+/// A test battle that numbers its inputs.
 struct Battle {
     desk: Desk,
     input: u32,
@@ -56,7 +56,7 @@ impl Battle {
     }
 }
 
-/// All that a battle came to, by always taking the last choice offered.
+/// Plays a battle by always picking the last offered choice, and returns a transcript.
 fn played(pool: &Arc<Pool>) -> Vec<String> {
     let mut battle = Battle::of(pool);
     let mut answer = battle.start().unwrap();
@@ -65,7 +65,7 @@ fn played(pool: &Arc<Pool>) -> Vec<String> {
         told.extend(answer.messages.iter().map(|it| format!("{} {}", it.kind, it.data)));
         told.push(format!("{:?}", answer.views));
         let seat = usize::from(answer.choices[0].is_empty());
-        let choice = answer.choices[seat].last().expect("somebody may choose");
+        let choice = answer.choices[seat].last().expect("a player has a choice");
         answer = battle.ask(&Order::Choose { seat, choice }).unwrap();
     }
     told.push(format!("{:?}", answer.end));
@@ -194,7 +194,7 @@ fn bundles_of_each_kind_are_read() {
 fn a_bundle_that_is_none_is_refused_with_its_place() {
     let refused = |source: &str| match Pool::new(Launch::Thread, bundle(source), Limits::default())
     {
-        Ok(_) => panic!("{source} is taken"),
+        Ok(_) => panic!("{source} was accepted"),
         Err(fault) => fault.to_string(),
     };
     assert!(refused("let x = ;").starts_with("SyntaxError: "));
@@ -232,7 +232,7 @@ fn functions_that_c_libraries_round_in_their_own_ways_are_the_same_everywhere() 
     let teams = pool(rules).about().teams.clone();
     let ours: [fn(f64) -> f64; 3] = [libm::sin, libm::exp, |x| libm::pow(x, 1.7)];
     for (ours, theirs) in ours.iter().zip(&teams) {
-        // Those of this machine's C library differ from ours in the last digit of some hundreds.
+        // The system C library differs from ours in the last digit for several hundred of these values.
         for (n, theirs) in (1_u32..).zip(theirs.as_array().unwrap()) {
             assert_eq!(theirs.as_f64().unwrap().to_bits(), ours(f64::from(n) / 37.0).to_bits());
         }

@@ -1,6 +1,7 @@
-//! Calls as a cluster makes them: views and changes for messages, checkpoints, and rules that bend `rules.d.ts`.
+//! Tests of the calls that a cluster makes: views and changes for messages, checkpoints, and rules that deviate from
+//! `rules.d.ts`.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod support;
 

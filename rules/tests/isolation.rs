@@ -1,6 +1,7 @@
-//! Real runner processes that are stopped, killed or out of memory. No innocent battle ends.
+//! Tests with real runner processes that are stopped, killed or out of memory. Battles that are not the cause must
+//! survive.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod support;
 
@@ -31,7 +32,7 @@ const RULES: &str = "
     if (choice === 'catch') try { const all = []; while (all.length < 5) all.push(megabytes(10)); } catch { state.caught = true; }
   }";
 
-/// Not a test: the other tests start this program as their runner, with the answers on descriptor 3.
+/// Not a test: the other tests start this program as their runner, with the replies on file descriptor 3.
 #[test]
 fn runner() {
     if env::var_os("RULES_RUNNER").is_some() {
@@ -48,7 +49,7 @@ fn launch(before: &str) -> Result<Arc<Pool>, Fault> {
     Pool::new(launch, bundle(&counting(RULES)), Limits { memory: MEMORY, ..Limits::default() })
 }
 
-/// Two battles in one process, each after one choice, and that process.
+/// Returns two battles that share a process, each after one choice, and the id of that process.
 fn neighbours() -> (Arc<Pool>, [Battle; 2], u32) {
     let pool = launch("").unwrap();
     let battles = [(); 2].map(|()| {
@@ -57,7 +58,7 @@ fn neighbours() -> (Arc<Pool>, [Battle; 2], u32) {
         assert_eq!(count(&mut battle, "go"), 1);
         battle
     });
-    let [process] = pool.process_ids()[..] else { panic!("they share one process") };
+    let [process] = pool.process_ids()[..] else { panic!("the battles should share one process") };
     (pool, battles, process)
 }
 
@@ -69,7 +70,7 @@ fn send(process: u32, signal: Signal) {
     kill_process(Pid::from_raw(process.try_into().unwrap()).unwrap(), signal).unwrap();
 }
 
-/// Waits for all threads to stop: the signal reaches them one after the other.
+/// Stops a process and waits until all its threads have stopped, because they receive the signal one at a time.
 fn stop(process: u32) {
     send(process, Signal::STOP);
     wait_until(|| {

@@ -1,6 +1,6 @@
-//! `rules test` fails on mistakes with which a cluster plays on, and says how much it has covered.
+//! Tests that `rules test` fails on mistakes that a cluster tolerates, and reports its coverage.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod support;
 

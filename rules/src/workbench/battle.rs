@@ -1,4 +1,4 @@
-//! The battle on the workbench: its steps outlive any rules, and are played again by the next ones.
+//! The workbench's battle. It keeps its steps when the rules change, and replays them with the new rules.
 
 use std::fmt::Display;
 use std::mem;
@@ -16,29 +16,31 @@ use crate::call::Fault;
 use crate::pool::Pool;
 use crate::record::Moment;
 
-/// For so long steps are played again, then the battle stops: the page waits.
+/// Time limit for a replay, because the page is waiting. The battle stops at the step that it has reached.
 const AGAIN_MAX: Duration = Duration::from_secs(10);
-/// For so long steps are taken by chance; the page asks for more.
+/// Time limit for playing random steps. The page requests more if needed.
 const RANDOM_MAX: Duration = Duration::from_secs(2);
-/// How often a battle is played again up to where it failed. Once is enough, unless equal steps come to different things.
+/// Maximum number of attempts to replay a battle up to its failure. One retry is enough unless the rules are
+/// non-deterministic.
 const TRIES: u32 = 3;
-/// How many moments before and behind the wanted one are shown by the way: whoever looks at one looks at the next, too.
+/// Number of steps before and after the requested one whose views are also cached, since they are likely to be
+/// requested next.
 const AROUND: usize = 16;
 
-/// A mistake that throws no exception.
-const STUCK: &str = "Nobody may choose, and the battle has not ended";
-/// What is said to whoever wants to play without one.
-const NO_BATTLE: &str = "There is no battle: its start failed.";
+/// Error message for a stuck battle, which throws no exception.
+const STUCK: &str = "Neither player has a choice, but the battle has not ended";
+/// Error message for an action on a battle that failed to start.
+const NO_BATTLE: &str = "There is no battle: it failed to start.";
 
-/// See the module's text.
+/// A battle whose steps can be undone, and replayed with other rules.
 pub(super) struct Battle {
     pub(super) pool: Arc<Pool>,
     pub(super) setup: Setup,
-    /// All that was taken.
+    /// The moves that have been played.
     moves: Vec<Move>,
-    /// What the rules let not happen again: the next ones may.
+    /// The moves that the current rules did not allow, kept for the next version.
     later: Vec<Move>,
-    /// `None`: it could not start.
+    /// `None` if the battle failed to start.
     live: Option<Live>,
     sights: Sights,
     pub(super) fault: Option<Trouble>,
@@ -46,12 +48,12 @@ pub(super) struct Battle {
 }
 
 impl Battle {
-    /// Begins a battle, or finds out why it can't start.
+    /// Starts a battle, or records why it cannot start.
     pub(super) fn begin(pool: Arc<Pool>, setup: Setup) -> Self {
         Self::replay(pool, setup, Vec::new())
     }
 
-    /// The same battle by other rules, as far as they allow it.
+    /// Replays the battle with other rules, as far as they allow.
     pub(super) fn by(self, pool: Arc<Pool>) -> Self {
         let setup = self.setup.by(&pool);
         Self::replay(pool, setup, [self.moves, self.later].concat())
@@ -66,17 +68,17 @@ impl Battle {
         battle
     }
 
-    /// Whether it is played by these rules, and nothing is wrong.
+    /// Returns whether the battle uses these rules and has neither failed nor stopped.
     pub(super) fn is_fine_by(&self, bundle: &Arc<Bundle>) -> bool {
         self.fault.is_none() && self.stopped.is_none() && self.pool.bundle() == bundle
     }
 
-    /// What happened, from the start on; nothing if that failed.
+    /// Returns the steps so far, including the start. Empty if the battle failed to start.
     pub(super) fn steps(&self) -> &[Arc<Step>] {
         self.live.as_ref().map_or(&[], |live| &live.steps)
     }
 
-    /// Brings the battle to where all these steps are taken. What it has taken already are the first of them.
+    /// Advances the battle through `all`, of which the moves already played must be a prefix.
     fn play(&mut self, mut all: Vec<Move>) {
         (self.fault, self.stopped) = (None, None);
         let mut possible = all.len();
@@ -102,14 +104,15 @@ impl Battle {
         self.sights.forget_after(possible);
     }
 
-    /// Takes the steps that are not taken yet, and gives how many are. After a fault the battle is gone.
+    /// Plays the remaining moves and returns the total number played. After an error in the rules, the live battle is
+    /// dropped.
     fn go_on(&mut self, mut live: Live, all: &[Move]) -> usize {
         let until = Instant::now() + AGAIN_MAX;
         let mut taken = live.steps.len() - 1;
         while let Some(step) = all.get(taken) {
             let is_late = Instant::now() > until;
             let allowed = if is_late {
-                Err("Playing it again takes too long.".into())
+                Err("The replay took too long.".into())
             } else {
                 live.allows(step)
             };
@@ -131,7 +134,7 @@ impl Battle {
         taken
     }
 
-    /// A player chooses, or his time is up. A refusal changes nothing.
+    /// Plays a choice or, with `None`, a timeout. A rejected move changes nothing.
     pub(super) fn take(
         &mut self,
         seat: usize,
@@ -155,7 +158,7 @@ impl Battle {
         Ok(())
     }
 
-    /// Whoever is asked chooses by chance, so many times or until the battle ends.
+    /// Plays up to `steps` random choices, or until the battle ends.
     pub(super) fn random(
         &mut self,
         steps: usize,
@@ -184,15 +187,15 @@ impl Battle {
         }
         let asked =
             (0..).zip(&live.offers).filter(|(_, offers)| !offers.is_empty()).collect::<Vec<_>>();
-        let (seat, offers) = chance.one_of(&asked).ok_or("Nobody may choose now.")?;
+        let (seat, offers) = chance.one_of(&asked).ok_or("Neither player has a choice now.")?;
         let choice = chance.one_of(offers).map(|choice| serde_json::from_str(choice.get()));
         Ok((*seat, choice.and_then(Result::ok).unwrap_or_default()))
     }
 
-    /// Takes this step back, and all behind it.
+    /// Undoes this step and all later ones.
     pub(super) fn back(&mut self, step: usize) -> Result<(), String> {
         let kept =
-            step.checked_sub(1).ok_or("The start can’t be taken back: begin a new battle.")?;
+            step.checked_sub(1).ok_or("The start cannot be undone: start a new battle.")?;
         if self.live.is_none() {
             return Err(NO_BATTLE.into());
         }
@@ -206,7 +209,8 @@ impl Battle {
         Ok(())
     }
 
-    /// Makes the present moment known, and finds what is wrong with it. What went wrong before that comes first.
+    /// Computes and caches the current views, and records any problem with the current state. An earlier error takes
+    /// precedence.
     fn look(&mut self) {
         let Some(live) = &mut self.live else { return };
         let last = self.moves.len();
@@ -223,14 +227,14 @@ impl Battle {
         }
     }
 
-    /// What everybody sees now, as far as the rules can show it.
+    /// Returns the current views, or only the result if the rules failed to compute them.
     pub(super) fn sight(&self) -> Arc<Sight> {
         let end = self.live.as_ref().and_then(|live| live.end.clone());
         let unseen = || Arc::new(Sight { end, ..Sight::default() });
         self.sights.get(self.moves.len()).unwrap_or_else(unseen)
     }
 
-    /// What everybody saw after this step. The battle stays where it is: another one is played up to there.
+    /// Returns the views after this step. On a cache miss, replays a copy of the battle, so this one is unchanged.
     pub(super) fn moment(&mut self, step: usize) -> Result<Arc<Sight>, String> {
         if let Some(known) = self.sights.get(step) {
             return Ok(known);
@@ -239,7 +243,7 @@ impl Battle {
             return Err(format!("There is no step {step}."));
         }
         let until = Instant::now() + AGAIN_MAX;
-        let unseen = |why: &dyn Display| format!("Step {step} can’t be shown. {why}");
+        let unseen = |why: &dyn Display| format!("Step {step} cannot be shown. {why}");
         let failed = |fault: Fault| unseen(&fault);
         let mut other = Live::begin(&self.pool, &self.setup).map_err(failed)?;
         let mut wanted = None;
@@ -262,6 +266,6 @@ impl Battle {
                 break;
             }
         }
-        wanted.ok_or_else(|| format!("Playing up to step {step} takes too long."))
+        wanted.ok_or_else(|| format!("Replaying to step {step} took too long."))
     }
 }

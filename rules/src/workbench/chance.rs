@@ -1,12 +1,12 @@
-//! What the workbench itself draws: seeds of new battles, and choices for whoever is asked. Equal calls at equal times draw
-//! the same, so tests need no luck.
+//! The workbench's own RNG, for the seeds of new battles and for random choices. The same calls at the same times give
+//! the same values, so tests are deterministic.
 
 use sha2::{Digest, Sha256};
 
-/// Keeps these draws apart from those of the rules.
+/// Domain separator that distinguishes these values from those of the rules.
 const DOMAIN: &[u8] = b"serverv2 workbench";
 
-/// See the module's text.
+/// An RNG that hashes the current time and a counter.
 #[derive(Default)]
 pub(super) struct Chance {
     drawn: u64,
@@ -14,7 +14,7 @@ pub(super) struct Chance {
 }
 
 impl Chance {
-    /// Draws for somebody who asks at this time.
+    /// Sets the time for the following draws.
     pub(super) fn at(&mut self, at: u64) -> &mut Self {
         self.at = at;
         self
@@ -31,7 +31,7 @@ impl Chance {
         seed
     }
 
-    /// `None`: there is nothing to choose from.
+    /// Picks a random item, or `None` if there are none.
     pub(super) fn one_of<'a, T>(&mut self, all: &'a [T]) -> Option<&'a T> {
         let drawn = u128::from_le_bytes(self.seed()).checked_rem(all.len() as u128)?;
         all.get(drawn as usize)

@@ -1,4 +1,4 @@
-//! A battle while it is played, and what came of its steps.
+//! A running battle and the results of its steps.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,30 +15,30 @@ use crate::desk::{Desk, Moment as Wanted};
 use crate::pool::Pool;
 use crate::record::{Moment, Player};
 
-/// Who plays.
+/// The players' ids and names.
 const PLAYERS: [(&str, &str); 2] = [("ann", "Ann"), ("bob", "Bob")];
-/// How long one call may compute.
+/// CPU time limit for each call.
 const CALL_MAX: Duration = Duration::from_secs(1);
-/// Steps of a battle; the server ends one that has more.
+/// Maximum number of steps in a battle. The server ends a battle that exceeds it.
 const STEPS_MAX: usize = 5_000;
-/// Bytes of all messages and console lines of a battle: each scene has them.
+/// Maximum total size of a battle's messages and console output, in bytes. Every scene includes all of them.
 const TOLD_MAX: usize = 32 * 1024 * 1024;
 
-/// Why nothing more can happen.
+/// Error message for a move after the end of the battle.
 pub(super) const OVER: &str = "The battle is over.";
 
-/// With what a battle begins.
+/// The initial conditions of a battle.
 #[derive(Clone)]
 pub(super) struct Setup {
     pub(super) seed: [u8; 16],
     pub(super) players: [Player; 2],
-    /// Places of their teams among those of the rules.
+    /// Indexes of the players' teams in the rules' teams.
     pub(super) teams: [usize; 2],
     pub(super) start: Moment,
 }
 
 impl Setup {
-    /// Both players get these teams; one that the rules don't have is the last that they have.
+    /// Creates a setup with these teams. An index that is out of range selects the last team.
     pub(super) fn new(pool: &Pool, seed: [u8; 16], teams: [usize; 2], at: u64) -> Self {
         let known = &pool.about().teams;
         let teams = teams.map(|team| team.min(known.len().saturating_sub(1)));
@@ -50,7 +50,8 @@ impl Setup {
         Self { seed, players: [player(0), player(1)], teams, start: Moment { draw: 1, at } }
     }
 
-    /// The same for other rules: each player keeps his team, or gets what stands in its place now.
+    /// Adapts the setup to other rules. Each player keeps their team if it still exists, and otherwise gets the team
+    /// now at its index.
     pub(super) fn by(&self, pool: &Pool) -> Self {
         let teams = [0, 1].map(|seat| {
             let is_his = |team: &Json| *team == self.players[seat].team;
@@ -60,20 +61,20 @@ impl Setup {
     }
 }
 
-/// Something that happens to a battle.
+/// A player's choice or timeout.
 #[derive(Clone)]
 pub(super) struct Move {
     pub(super) moment: Moment,
     pub(super) seat: usize,
-    /// `None`: the player's time is up.
+    /// `None` for a timeout.
     pub(super) choice: Option<Json>,
 }
 
-/// A battle in a runner, with the steps that it has taken.
+/// A battle in a runner, with the steps played so far.
 pub(super) struct Live {
     desk: Desk,
     seed: [u8; 16],
-    /// From which number chance was drawn last, and when: whoever looks changes neither.
+    /// The RNG draw and time of the last step. Computing views changes neither.
     last: Moment,
     pub(super) steps: Vec<Arc<Shown>>,
     told: usize,
@@ -81,7 +82,7 @@ pub(super) struct Live {
     pub(super) end: Option<End>,
 }
 
-/// An answer of the rules. Views stay as they are written, with the author's own order of things.
+/// A reply from the rules. Views are kept as raw JSON, to preserve the author's key order.
 #[derive(Deserialize)]
 struct Said {
     messages: Vec<Message>,
@@ -92,7 +93,7 @@ struct Said {
     warnings: Vec<String>,
 }
 
-/// The page stops at mistakes with which a cluster would play on.
+/// Turns warnings into an error: the workbench stops at mistakes that a cluster would tolerate.
 fn refuse_warnings(warnings: &[String], log: &[String]) -> Result<(), Fault> {
     if warnings.is_empty() {
         return Ok(());
@@ -101,7 +102,7 @@ fn refuse_warnings(warnings: &[String], log: &[String]) -> Result<(), Fault> {
 }
 
 impl Live {
-    /// Begins a battle.
+    /// Starts a battle.
     pub(super) fn begin(pool: &Arc<Pool>, setup: &Setup) -> Result<Self, Fault> {
         refuse_warnings(&pool.about().warnings, &pool.about().log)?;
         let unwritable = |error: serde_json::Error| Fault::Gone(error.to_string());
@@ -142,11 +143,11 @@ impl Live {
         self.steps.push(Arc::new(Shown { kind, seat, choice, messages, log }));
     }
 
-    /// Whether a step may be taken now: gives the choice as it is offered, or says why not.
+    /// Checks that a move is allowed now, and returns its choice exactly as it was offered.
     pub(super) fn allows(&self, step: &Move) -> Result<Option<Box<RawValue>>, String> {
         let (Some((_, name)), Some(offers)) = (PLAYERS.get(step.seat), self.offers.get(step.seat))
         else {
-            return Err("There are only the players 0 and 1.".into());
+            return Err("The player must be 0 or 1.".into());
         };
         let choices = offers.len();
         if self.end.is_some() {
@@ -155,22 +156,22 @@ impl Live {
             Err(format!("A battle has at most {STEPS_MAX} steps."))
         } else if self.told > TOLD_MAX {
             Err(format!(
-                "The rules have told more than {} MiB in this battle.",
+                "The rules have produced more than {} MiB of output in this battle.",
                 TOLD_MAX / 1024 / 1024
             ))
         } else if choices == 0 {
-            Err(format!("{name} is not asked now."))
+            Err(format!("{name} has no choices now."))
         } else if let Some(choice) = &step.choice {
             let read = |offer: &RawValue| serde_json::from_str::<Json>(offer.get());
             let found = offers.iter().find(|offer| read(offer).is_ok_and(|it| it == *choice));
-            let why = || format!("It is not among {name}’s choices now ({choices}).");
+            let why = || format!("It is not among {name}’s current choices ({choices}).");
             found.cloned().map(Some).ok_or_else(why)
         } else {
             Ok(None)
         }
     }
 
-    /// Takes a step that is [allowed](Self::allows). After a fault this battle can't go on.
+    /// Plays a move that is [allowed](Self::allows). After an error, the battle cannot continue.
     pub(super) fn take(&mut self, step: &Move, choice: Option<Box<RawValue>>) -> Result<(), Fault> {
         let seat = step.seat;
         let (kind, order) = match &choice {
@@ -183,7 +184,7 @@ impl Live {
         Ok(())
     }
 
-    /// What everybody sees now. A fault harms nothing but the sight.
+    /// Computes the current views. An error does not affect the battle.
     pub(super) fn look(&mut self) -> Result<Sight, Fault> {
         let viewers = [Viewer::Seat(0), Viewer::Seat(1), Viewer::Report];
         let Said { choices, end, mut views, .. } = self.ask(&Order::Look, self.last, &viewers)?;

@@ -1,4 +1,4 @@
-//! What the page is sent: `web/rules/types.js` has the same shapes.
+//! The data sent to the workbench page. Must match the types in `web/rules/types.js`.
 
 use std::sync::Arc;
 
@@ -10,57 +10,57 @@ use crate::bundle::Bundle;
 use crate::call::{End, Fault};
 use crate::record::Player;
 
-/// The battle as it stands, and what is wrong with it.
+/// The current state of the battle, with any error.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Scene {
-    /// Another one with each change.
+    /// The revision number, which increases with every change.
     pub number: u64,
-    /// The rules that are played; none could be loaded yet: `None`.
+    /// The rules in use, or `None` if none have loaded yet.
     pub pack: Option<Pack>,
-    /// Who plays.
+    /// The players, by seat.
     pub players: Vec<Player>,
-    /// The teams that the rules bring.
+    /// The preset teams of the rules.
     pub teams: Vec<Json>,
     /// The battle's seed: 32 hexadecimal digits.
     pub seed: String,
-    /// What happened, from the start on; nothing if the battle could not start.
+    /// The steps so far, including the start. Empty if the battle failed to start.
     pub steps: Vec<Arc<Step>>,
-    /// What everybody sees now.
+    /// The current views.
     #[serde(flatten)]
     pub sight: Arc<Sight>,
-    /// What went wrong.
+    /// The error, if any.
     pub fault: Option<Trouble>,
-    /// Where the battle stopped since new rules don't offer what was chosen.
+    /// The step at which the replay stopped, because the new rules do not allow it.
     pub stopped: Option<Stopped>,
-    /// Set if the last change was new rules.
+    /// Set if the last change was a reload of the rules.
     pub replayed: Option<Replayed>,
 }
 
-/// Rules that could be loaded.
+/// Rules that were loaded successfully.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Pack {
     /// The pack's id.
     pub id: String,
     /// The pack's version.
     pub version: String,
-    /// Of the JavaScript: 64 hexadecimal digits.
+    /// The bundle's digest: 64 hexadecimal digits.
     pub digest: String,
-    /// How many milliseconds that took.
+    /// Time taken to load the rules, in milliseconds.
     pub loaded: u64,
 }
 
-/// One thing that happened.
+/// One step of the battle.
 #[derive(Clone, Debug, Serialize)]
 pub struct Step {
-    /// What.
+    /// The kind of step.
     pub kind: Kind,
-    /// By or to whom.
+    /// The player's seat. `None` for the start.
     pub seat: Option<usize>,
-    /// What was chosen, as it was offered.
+    /// The choice, exactly as it was offered.
     pub choice: Option<Box<RawValue>>,
-    /// What players were told.
+    /// The messages sent to players.
     pub messages: Vec<Message>,
-    /// What the rules wrote to the console.
+    /// The console output of the rules.
     pub log: Vec<String>,
 }
 
@@ -68,102 +68,102 @@ pub struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// The battle began.
+    /// The battle started.
     Start,
-    /// A player chose.
+    /// A player made a choice.
     Choose,
-    /// A player's time was up.
+    /// A player ran out of time.
     Timeout,
 }
 
-/// Something that players were told.
+/// A message sent to players.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Message {
-    /// `all`, 0 or 1.
+    /// The recipient: `all`, 0 or 1.
     pub to: Json,
-    /// What kind.
+    /// The message type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// More of it.
+    /// The payload.
     pub data: Box<RawValue>,
 }
 
-/// What everybody sees at one moment of the battle.
+/// All views at one step of the battle.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Sight {
-    /// The two players; nobody if the rules can't show this moment.
+    /// The two players' views. Empty if the rules failed to compute them.
     pub seats: Vec<Seen>,
-    /// What the battle's report has: nothing is hidden.
+    /// The report's view, in which nothing is hidden.
     pub report: Option<Box<RawValue>>,
-    /// How it ended.
+    /// The result, if the battle has ended.
     pub end: Option<End>,
 }
 
-/// What one player sees, and what he may choose.
+/// One player's view and choices.
 #[derive(Clone, Debug, Serialize)]
 pub struct Seen {
-    /// His view.
+    /// The player's view.
     pub view: Box<RawValue>,
-    /// His choices.
+    /// The choices offered to the player.
     pub choices: Vec<Box<RawValue>>,
 }
 
-/// A mistake in the rules, with what its author needs to mend it.
+/// An error in the rules, with the details that the author needs to fix it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Trouble {
-    /// Name and message of the exception, or what else is wrong.
+    /// The exception's name and message, or a description of the error.
     pub message: String,
     /// File, line and column.
     #[serde(rename = "where")]
     pub place: Option<String>,
-    /// How it came there, innermost first.
+    /// The stack trace, innermost frame first.
     pub stack: Vec<String>,
-    /// The lines around it.
+    /// The source lines around the error.
     pub excerpt: Option<Vec<Line>>,
-    /// Which step failed; `None`: the rules can't be loaded.
+    /// The step that failed, or `None` if the rules failed to load.
     pub step: Option<usize>,
-    /// What that step wrote to the console before.
+    /// The console output of that step before the error.
     pub log: Vec<String>,
 }
 
-/// A line of a source.
+/// A line of source code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Line {
-    /// Its number, from 1.
+    /// The line number, starting at 1.
     pub line: u32,
-    /// What stands there.
+    /// The text of the line.
     pub text: String,
 }
 
-/// A step that new rules did not let happen again.
+/// A step that could not be replayed with the new rules.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Stopped {
-    /// Its number.
+    /// The step number.
     pub step: usize,
-    /// Whose it was.
+    /// The player's seat.
     pub seat: usize,
-    /// What was chosen; nothing if his time was up.
+    /// The choice, or `null` for a timeout.
     pub choice: Json,
-    /// Why, in a sentence.
+    /// The reason, as a sentence.
     pub why: String,
 }
 
-/// How playing the battle again went.
+/// Statistics of a replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct Replayed {
-    /// Steps that the battle has now.
+    /// Number of steps that the battle has now.
     pub steps: usize,
-    /// How long it took.
+    /// Duration of the replay, in milliseconds.
     pub ms: u64,
 }
 
 impl Trouble {
-    /// A sentence without a place.
+    /// Creates an error without a source position.
     pub(super) fn said(message: String, step: Option<usize>) -> Self {
         Self { message, place: None, stack: Vec::new(), excerpt: None, step, log: Vec::new() }
     }
 
-    /// What these rules did, with the lines of their author.
+    /// Converts an error of the rules, resolving its stack trace to the author's sources.
     pub(super) fn of(fault: Fault, bundle: &Bundle, step: Option<usize>) -> Self {
         let mut sentence = fault.to_string();
         if let Some(first) = sentence.get_mut(..1) {

@@ -1,17 +1,17 @@
-//! The moments of a battle that were looked at: showing one again means playing up to there.
+//! Cache of the views at each step of a battle. Computing them again would mean replaying up to that step.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::scene::Sight;
 
-/// Bytes of all that is kept. What is farthest from the last one that came goes first.
+/// Cache capacity, in bytes. The entries farthest from the last inserted step are evicted first.
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// See the module's text.
+/// A size-limited cache of views.
 #[derive(Default)]
 pub(super) struct Sights {
-    /// By the number of their step.
+    /// The views, by step number.
     known: BTreeMap<usize, Arc<Sight>>,
     bytes: usize,
 }
@@ -36,7 +36,7 @@ impl Sights {
         }
     }
 
-    /// What comes after this step will be something else.
+    /// Invalidates the views after this step.
     pub(super) fn forget_after(&mut self, step: usize) {
         let gone = self.known.split_off(&(step + 1));
         self.bytes -= gone.values().map(|sight| size(sight)).sum::<usize>();
