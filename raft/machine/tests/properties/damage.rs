@@ -1,4 +1,4 @@
-//! Entries and snapshots that are not as they were written: they are refused, or do no harm.
+//! Tests that corrupt entries and snapshots are either rejected or harmless.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -7,20 +7,20 @@ use serverv2_machine::{Entry, Machine, Snapshot, decode_entry, encode_entry};
 use crate::reference::Reference;
 use crate::steps::{in_company, steps};
 
-/// Damaged copies of one snapshot: making it takes far longer than reading it.
+/// Maximum number of corrupt copies per snapshot. Building a snapshot takes far longer than decoding it.
 const COPIES_MAX: usize = 64;
-/// Bytes of the id of a player or a room.
+/// Length of a player or room id.
 const ID_BYTES: usize = 21;
 
-/// Most kinds leave the bytes readable, so that what they say comes to be believed.
+/// A kind of corruption. Most kinds leave the bytes decodable, so the corrupt values reach the state machine.
 #[derive(Clone, Copy, Debug)]
 enum Damage {
     Set(u8),
-    /// Another count, variant or flag.
+    /// Changes a count, variant or flag.
     Nudge(i8),
-    /// In place of a small number, one that is this far below the largest of so many bytes.
+    /// Replaces a small number with one that is this far below the maximum for the given byte width.
     Huge(u8, usize),
-    /// What stands elsewhere, as long as an id.
+    /// Copies an id's length of bytes from another offset.
     Copy(usize),
     Cut,
 }
@@ -44,7 +44,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(usize, Damage)]) -> Vec<u8> {
             Damage::Set(byte) => bytes[at] = byte,
             Damage::Nudge(by) => bytes[at] = bytes[at].wrapping_add_signed(by),
             Damage::Huge(below, width) => {
-                // The codec's mark for a number of this width, and its lowest byte.
+                // The codec's varint marker for this width, followed by the lowest byte.
                 let mut number = vec![250 + width.ilog2() as u8, u8::MAX - below];
                 number.resize(1 + width, u8::MAX);
                 bytes.splice(at..=at, number);
@@ -60,7 +60,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[(usize, Damage)]) -> Vec<u8> {
     bytes
 }
 
-/// The same entries as if nobody had asked for it before, by the processes that count in this machine.
+/// Returns the same entries as new requests from this state machine's current incarnations.
 fn asked_anew(log: &[Entry], machine: &Machine) -> Vec<Entry> {
     let mut log = log.to_vec();
     for request in log.iter_mut().flat_map(|entry| &mut entry.proposals).map(|it| &mut it.request) {
@@ -82,7 +82,7 @@ proptest! {
         let reference = Reference::run(&steps)?;
         for (entry, damages) in reference.log.iter().zip(copies.iter().cycle()) {
             if let Ok(entry) = decode_entry(&damaged(encode_entry(entry).unwrap(), damages)) {
-                // What is read says the same again.
+                // A decoded entry must round-trip.
                 let again = encode_entry(&entry).unwrap();
                 prop_assert_eq!(decode_entry(&again), Ok(entry));
             }
@@ -93,9 +93,9 @@ proptest! {
             let Ok(snapshot) = Snapshot::decode(&damaged(bytes.clone(), damages)) else { continue };
             let again = snapshot.encode();
             prop_assert_eq!(Snapshot::decode(&again).unwrap().encode(), again);
-            // It may contradict itself; applying to it must still not panic.
+            // The snapshot may be inconsistent, but applying entries to it must not panic.
             let (mut machine, _) = snapshot.restore();
-            // Whole ones: at a record that can't be read a node stops on purpose.
+            // Use intact records, because a node deliberately stops at an undecodable one.
             let mut records = reference.records.clone();
             for (index, entry) in (1_000..).zip(&asked_anew(&reference.log, &machine)) {
                 machine.apply_entry(&mut records, index, entry);

@@ -1,4 +1,4 @@
-//! Commands that no node of ours proposes: foreign sessions, wrong values, too much of everything.
+//! Commands that a correct node never proposes: other players' sessions, invalid values and oversized data.
 
 use serverv2_machine::limits::{
     ADDRESS_LEN_MAX, ANIMATION_TEXT_MAX, NAME_CHARS_MAX, PACK_ENGINE_LEN_MAX, PACK_PART_BYTES_MAX,
@@ -14,7 +14,7 @@ use serverv2_machine::{
     WallTime, Window,
 };
 
-/// One of them, about this session and room, through this socket.
+/// Builds one such command for this session, socket and room.
 pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: RoomId) -> Command {
     let by = if what.is_multiple_of(2) { Seat::A } else { Seat::B };
     let input = |input| AppendInput { session: session.clone(), room, input }.into();
@@ -43,7 +43,7 @@ pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: Roo
         15 => RenamePlayer { player: nobody, name: "x".into() }.into(),
         16 => CreatePlayer { player: session.player, name: text(NAME_CHARS_MAX + 1) }.into(),
         17 => ActivatePack { pack: pack(1) }.into(),
-        // Some are for levels that there are.
+        // Some of these feature levels are valid.
         18 => RaiseLevel { level: u32::from(what / 40 % 6) }.into(),
         19 => NodeUp { packs: packs(what), level: u32::from(what % 2), grace_ms: u64::MAX }.into(),
         20 => {
@@ -52,7 +52,7 @@ pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: Roo
         }
         21 => TickBattle { room, after: u32::MAX }.into(),
         22 => AbortBattle { room, after: u32::MAX }.into(),
-        // Players of these clusters are in their records.
+        // These test clusters store their players in the records.
         23 => {
             let open = open(SessionKey { player: nobody, ..session }, socket, 1);
             OpenSessionOutside { open, name: "x".into() }.into()
@@ -102,7 +102,7 @@ pub(crate) fn command(what: u8, session: SessionKey, socket: SocketId, room: Roo
     }
 }
 
-/// A line whose numbers make no sense.
+/// Returns a queue configuration with nonsensical values.
 fn strange() -> Line {
     let most = u32::MAX;
     let window = Window { initial: most, per_second: most, max: 0, patience_s: most };
@@ -124,7 +124,7 @@ fn animation(by: Seat, length: usize) -> Input {
     Input::StartAnimation { by, source: text(length), expected_ms: u32::MAX, owner: by.opponent() }
 }
 
-/// The address is one of two-byte characters, so that no cut may go through the middle of one.
+/// The address consists of two-byte characters, to check that truncation does not split one.
 fn open(session: SessionKey, socket: SocketId, length: usize) -> OpenSession {
     let address = format!("x{}", "\u{e9}".repeat(length)).into();
     OpenSession { session, socket, address, chosen: true, authenticated: true }

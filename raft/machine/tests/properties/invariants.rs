@@ -1,7 +1,6 @@
-//! What holds after every applied proposal, whatever was proposed: each promise has a name.
+//! Invariants that hold after every applied proposal, one function each.
 //!
-//! What a listener could believe after the effects is the business of `model.rs`; here stands what can
-//! be seen by looking at the machine.
+//! This module inspects the state machine directly. `model.rs` checks it against the state implied by the effects.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,18 +19,18 @@ use serverv2_machine::{
 
 type Holds = Result<(), TestCaseError>;
 
-/// How a proposal went, as far as promises depend on it.
+/// How a proposal was handled, as far as the invariants depend on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Went {
-    /// It was answered at the door: time may have passed, and nothing else has happened.
+    /// It was answered without being applied, as a duplicate or a stale request. At most, log time advanced.
     Unheard,
     /// It was applied.
     Applied,
-    /// It was a tick, and was applied.
+    /// It was a tick and was applied.
     Ticked,
 }
 
-/// All of them, after one proposal.
+/// Checks all invariants after one proposal.
 pub(crate) fn all(
     machine: &Machine,
     records: &MemoryRecords,
@@ -57,7 +56,7 @@ fn a_session_is_in_at_most_one_live_room(machine: &Machine) -> Holds {
     let mut seated = BTreeSet::new();
     for room in machine.rooms().filter(|room| room.is_live()) {
         for (seat, view) in Seat::BOTH.into_iter().zip(&room.seats) {
-            prop_assert!(seated.insert(view.session), "two live rooms: {}", view.session);
+            prop_assert!(seated.insert(view.session), "in two live rooms: {}", view.session);
             prop_assert_eq!(machine.live_seat_of(view.session), Some((room.id, seat)));
             prop_assert_eq!(machine.seat_of(view.session), Some((room.id, seat)));
             prop_assert!(machine.has_live_seat(view.session.player));
@@ -72,10 +71,10 @@ fn a_session_has_at_most_one_ticket(machine: &Machine) -> Holds {
     for ticket in machine.queue() {
         prop_assert!(queued.insert(ticket.session), "two tickets: {}", ticket.session);
         prop_assert_eq!(machine.ticket(ticket.session), Some(ticket));
-        prop_assert!(newest <= Some(ticket.at), "the queue is not in the order of joining");
+        prop_assert!(newest <= Some(ticket.at), "the queue is not in join order");
         newest = Some(ticket.at);
         let connected = machine.session(ticket.session).is_some();
-        prop_assert!(connected || ticket.suspended, "{} waits while away", ticket.session);
+        prop_assert!(connected || ticket.suspended, "{} is disconnected but its ticket is not suspended", ticket.session);
     }
     Ok(())
 }
@@ -86,7 +85,7 @@ fn a_matched_ticket_is_gone(machine: &Machine, applied: &Applied) -> Holds {
         let joins =
             |later: &Effect| matches!(later, Effect::TicketAdded { session: it } if it == session);
         let joined_again = applied.effects[at..].iter().any(joins);
-        prop_assert!(joined_again || machine.ticket(session).is_none(), "{session} still waits");
+        prop_assert!(joined_again || machine.ticket(session).is_none(), "{session} still has a ticket after being matched");
     }
     Ok(())
 }
@@ -95,7 +94,7 @@ fn the_seats_of_a_room_belong_to_different_players(machine: &Machine) -> Holds {
     for room in machine.rooms() {
         let [a, b] = room.seats.map(|seat| seat.session.player);
         prop_assert_ne!(a, b);
-        // A seat may go to another session, never to another player.
+        // A seat may pass to another session, but never to another player.
         prop_assert_eq!([a, b], room.setup.players.each_ref().map(|seat| seat.player));
     }
     Ok(())
@@ -107,7 +106,7 @@ fn a_seat_is_lost_exactly_while_its_session_is_away(machine: &Machine) -> Holds 
             let connected = machine.session(seat.session).is_some();
             let here = seat.lost_until.is_none();
             prop_assert!(seat.gone || here == connected, "{} here={here}", seat.session);
-            prop_assert!(!(seat.gone && seat.lost_until.is_some()), "gone and awaited");
+            prop_assert!(!(seat.gone && seat.lost_until.is_some()), "the seat is both gone and in its grace period");
         }
     }
     Ok(())
@@ -118,7 +117,7 @@ fn inputs_are_numbered_densely(machine: &Machine) -> Holds {
         let mut last = room.setup.at;
         for (number, input) in (1..).zip(room.inputs) {
             prop_assert_eq!(input.number, number);
-            prop_assert!(last <= input.at, "time goes back in a battle");
+            prop_assert!(last <= input.at, "input times decrease within a battle");
             last = input.at;
         }
         prop_assert_eq!(room.last_number() as usize, room.inputs.len());
@@ -144,7 +143,7 @@ fn nobody_waits_beside_somebody_to_play_with(
         .filter(|it| machine.live_seat_of(it.session).is_none())
         .map(|it| it.session.player)
         .collect();
-    prop_assert!(pairable.len() < 2, "a pair is left");
+    prop_assert!(pairable.len() < 2, "two pairable players were not paired");
     Ok(())
 }
 
@@ -155,10 +154,10 @@ fn nobody_waits_beside_somebody_whom_he_may_meet_now(
 ) -> Holds {
     for ticket in machine.queue() {
         let wait = machine.wait_of(records, ticket.session);
-        prop_assert!(wait.is_some(), "{} stands in no line", ticket.session);
-        // Time alone brings them together, too, and then it is the next proposal that does it.
+        prop_assert!(wait.is_some(), "{} is not in a rule set's queue", ticket.session);
+        // The passage of time alone can make two tickets compatible. The next applied proposal then pairs them.
         let is_matched = wait.is_some_and(|wait| wait.why == WhyWaits::Now);
-        prop_assert!(went == Went::Unheard || !is_matched, "{} is not matched", ticket.session);
+        prop_assert!(went == Went::Unheard || !is_matched, "{} has an available opponent but was not matched", ticket.session);
     }
     Ok(())
 }
@@ -179,9 +178,9 @@ fn counts_and_indexes_agree_with_what_they_count(machine: &Machine) -> Holds {
     for node in machine.nodes() {
         let keys: BTreeSet<SessionKey> = machine.sessions_at(node.id).cloned().collect();
         prop_assert_eq!(keys, held.remove(&node.id).unwrap_or_default());
-        prop_assert!(node.live || machine.sessions_at(node.id).next().is_none(), "held by nobody");
+        prop_assert!(node.live || machine.sessions_at(node.id).next().is_none(), "a dead node still has sessions");
     }
-    prop_assert!(held.is_empty(), "sessions of nodes that never were: {held:?}");
+    prop_assert!(held.is_empty(), "sessions on unknown nodes: {held:?}");
     Ok(())
 }
 
@@ -190,8 +189,8 @@ fn the_homes_of_live_rooms_are_live_nodes_if_there_are_any(machine: &Machine) ->
     let stay: BTreeSet<_> =
         machine.nodes().filter(|node| node.live && !node.draining).map(|node| node.id).collect();
     for room in machine.rooms().filter(|room| room.is_live()) {
-        prop_assert!(live.is_empty() || live.contains(&room.home), "home {} is gone", room.home);
-        prop_assert!(stay.is_empty() || stay.contains(&room.home), "home {} goes", room.home);
+        prop_assert!(live.is_empty() || live.contains(&room.home), "coordinator {} is dead", room.home);
+        prop_assert!(stay.is_empty() || stay.contains(&room.home), "coordinator {} is draining", room.home);
     }
     Ok(())
 }
@@ -210,7 +209,7 @@ fn every_limit_holds(machine: &Machine, records: &MemoryRecords) -> Holds {
     for (key, session) in machine.sessions() {
         *of_player.entry(key.player).or_default() += 1;
         prop_assert!(session.address.len() <= ADDRESS_LEN_MAX);
-        prop_assert!(records.player(key.player).is_some(), "a session of nobody");
+        prop_assert!(records.player(key.player).is_some(), "a session belongs to an unknown player");
     }
     prop_assert!(of_player.values().sum::<usize>() <= SESSIONS_MAX);
     prop_assert!(of_player.values().all(|count| *count <= SESSIONS_PER_PLAYER_MAX));
@@ -258,13 +257,13 @@ fn fits(input: &Input) -> bool {
     }
 }
 
-/// A proposal that was refused at the door lets nothing happen, however late it is.
+/// Returns whether no scheduled action is overdue. A proposal that is not applied runs none, however late it is.
 fn is_swept(machine: &Machine) -> bool {
     machine.next_deadline().is_none_or(|next| next > machine.last_at())
 }
 
 fn nothing_due_is_left_after_a_tick(machine: &Machine, went: Went) -> Holds {
-    prop_assert!(went != Went::Ticked || is_swept(machine), "due, not done");
+    prop_assert!(went != Went::Ticked || is_swept(machine), "a due action did not run");
     Ok(())
 }
 

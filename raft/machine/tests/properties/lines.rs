@@ -1,4 +1,5 @@
-//! Lines, ratings and blocks: nobody meets whom he does not want to meet, and each rated battle counts once.
+//! Random steps and invariants for queues, ratings and blocks: blocked players are never paired, and each rated battle
+//! counts once.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,7 +16,7 @@ use serverv2_machine::{
 
 use crate::steps::{Who, who};
 
-/// Something about lines, ratings and blocks.
+/// A step that affects queues, ratings or blocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LineStep {
     pub(crate) who: Who,
@@ -43,7 +44,7 @@ pub(crate) fn step() -> impl Strategy<Value = LineStep> {
     (who(), 0..4u8, what).prop_map(|(who, whom, what)| LineStep { who, whom, what })
 }
 
-/// The step as a command of this session, about this player.
+/// Converts the step to a command from this session, targeting this player.
 pub(crate) fn command(
     step: LineStep,
     session: SessionKey,
@@ -57,7 +58,7 @@ pub(crate) fn command(
         let join = JoinQueue { session, socket, team: "[]".into(), clocks };
         JoinLine { join, line: line(which), known: None }
     };
-    // No step activates this one.
+    // No step activates this pack.
     let other_pack = crate::packs::own(u8::MAX);
     let active = machine.active_pack().unwrap_or(&other_pack).clone();
     match step.what {
@@ -81,9 +82,9 @@ pub(crate) fn command(
     }
 }
 
-/// The first is also that of clients who name none.
+/// Returns one of three queue configurations. The first is also the default for legacy clients.
 fn line(which: u8) -> Line {
-    // So narrow that a won battle counts, and so impatient that some pauses are long enough.
+    // The window is narrow enough for one win to matter, and its timeout short enough for some pauses to exceed it.
     let window = Window { initial: 20, per_second: 5, max: 60, patience_s: 30 };
     let pairing = Pairing::ByRating(window);
     let (rule_set, rating, battles_at_once) = match which {
@@ -95,15 +96,15 @@ fn line(which: u8) -> Line {
     Line { rule_set, pairing, rating: Some(rating), battles_at_once }
 }
 
-/// What somebody knows who only listens to the effects, and asks once what a battle counts for.
+/// Model built from the effects, plus one lookup of each battle's terms.
 #[derive(Default)]
 pub(crate) struct Watcher {
     live: BTreeMap<RoomId, ([PlayerId; 2], Option<Terms>)>,
-    /// Won, lost and drawn.
+    /// Wins, losses and draws.
     scores: BTreeMap<(RuleSetId, PlayerId), [u32; 3]>,
-    /// Blocks as they were before the proposal.
+    /// Blocks before the proposal.
     blocks: BTreeSet<(PlayerId, PlayerId)>,
-    /// Whose tickets were held before the proposal.
+    /// Sessions whose tickets were held before the proposal.
     held: BTreeSet<SessionKey>,
 }
 
@@ -153,14 +154,14 @@ impl Watcher {
         Ok(())
     }
 
-    /// A pair may have been made right before one of them wanted that, in the same proposal.
+    /// A block added after the pairing, within the same proposal, does not count.
     fn two_who_have_blocked_each_other_are_never_paired(
         &self,
         [a, b]: [PlayerId; 2],
         records: &MemoryRecords,
     ) -> Result<(), TestCaseError> {
         let were_apart = self.blocks.contains(&(a, b)) || self.blocks.contains(&(b, a));
-        prop_assert!(!were_apart || !BlocksView::of(records).are_apart(a, b), "{a} meets {b}");
+        prop_assert!(!were_apart || !BlocksView::of(records).are_apart(a, b), "{a} was paired with {b} despite a block");
         Ok(())
     }
 
@@ -171,7 +172,7 @@ impl Watcher {
     ) -> Result<(), TestCaseError> {
         if terms.rule_set == line(1).rule_set {
             let mut fighting = self.live.values().flat_map(|(players, _)| players);
-            prop_assert!(!fighting.any(|player| players.contains(player)), "two at a time");
+            prop_assert!(!fighting.any(|player| players.contains(player)), "a player is in two battles at once");
         }
         Ok(())
     }
@@ -193,14 +194,14 @@ impl Watcher {
             let mut rated = Vec::new();
             for ((_, player), score) in of_set {
                 let rating = view.rating(*player, set);
-                prop_assert!(rating.is_some(), "{player} has fought, and has no rating");
+                prop_assert!(rating.is_some(), "{player} has played a rated battle but has no rating");
                 rated.extend(rating.map(|rating| (*player, rating)));
                 every_rated_battle_counts_once(view, rated.last().unwrap(), set, *score)?;
             }
             the_board_lists_the_rated_players_in_its_order(view, set, rated)?;
         }
         let listed = records.all().filter(|(key, _)| key[0] == b'g').count();
-        prop_assert_eq!(listed, self.scores.len(), "somebody is rated who has not fought");
+        prop_assert_eq!(listed, self.scores.len(), "a player has a rating without a rated battle");
         Ok(())
     }
 }

@@ -1,10 +1,10 @@
-//! What holds for any log: equal logs give equal machines, and the promises of the game.
+//! Property tests over arbitrary Raft logs: equal logs give equal states, and the game's invariants hold.
 //!
-//! A reference machine applies random proposals one by one and is checked after each. The same log
-//! then goes through other machines, entry by entry, which are replaced by a restored snapshot at
-//! random points: effects, answers and digests must be the same.
+//! A reference state machine applies random proposals one at a time and is checked after each. Other state machines
+//! then apply the same log entry by entry, and are restored from a snapshot at random points. Their effects, replies
+//! and digests must be identical.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod bans;
 mod codes;
@@ -28,7 +28,7 @@ use serverv2_machine::{
 use reference::Reference;
 use steps::{in_company, steps};
 
-/// Applies the log, restoring from a snapshot before the entries that `points` names.
+/// Applies the log, restoring from a snapshot before each entry that `points` selects.
 fn replay(log: &[Entry], points: &[usize]) -> (Vec<Applied>, Machine, MemoryRecords) {
     let (mut machine, mut records) = (Machine::new(), MemoryRecords::default());
     let mut answers = Vec::new();

@@ -1,4 +1,4 @@
-//! What a listener of the effects believes, checked against what a reader of the machine sees.
+//! Checks the state implied by the effects against the state machine's views.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use serverv2_machine::{
     TokenPair,
 };
 
-/// What somebody knows who only listens to the effects.
+/// Model built only from the effects.
 #[derive(Default)]
 pub(crate) struct Model {
     sessions: BTreeSet<SessionKey>,
@@ -41,7 +41,7 @@ impl Model {
             }
             Effect::MatchFound { session, .. } => {
                 prop_assert!(self.tickets.remove(session), "no ticket to consume: {session}");
-                prop_assert!(self.sessions.contains(session), "paired while away: {session}");
+                prop_assert!(self.sessions.contains(session), "paired while disconnected: {session}");
             }
             Effect::RoomOpened { room, setup, .. } => {
                 prop_assert!(setup.players[0].player != setup.players[1].player);
@@ -58,7 +58,7 @@ impl Model {
                 prop_assert!(self.lost.insert((*room, *seat)), "lost twice");
             }
             Effect::SeatBack { room, seat, .. } => {
-                prop_assert!(self.lost.remove(&(*room, *seat)), "back without a loss");
+                prop_assert!(self.lost.remove(&(*room, *seat)), "seat reclaimed without having been lost");
             }
             Effect::BattleEnded { room, .. } => {
                 prop_assert!(self.live.remove(room), "ended twice");
@@ -85,7 +85,8 @@ impl Model {
         Ok(())
     }
 
-    /// No token is given twice to different ends, and nobody gets one of a revoked family.
+    /// Checks that a token id is never issued for two different players or pairs, and that both tokens of a pair share
+    /// a family.
     pub(crate) fn issued(&mut self, applied: &Applied) -> Result<(), TestCaseError> {
         let Ok(Reply::Issued(Issued { player, pair })) = &applied.outcome else { return Ok(()) };
         prop_assert!(pair.access != pair.refresh);
@@ -106,7 +107,7 @@ impl Model {
             machine.rooms().map(|room| (room.id, room.last_number())).collect();
         prop_assert_eq!(&rooms, &self.inputs);
         for (token, _) in machine.revocations() {
-            prop_assert!(self.revoked.contains(&token.family()), "nobody was told: {token}");
+            prop_assert!(self.revoked.contains(&token.family()), "revoked without an effect: {token}");
         }
         let counts = machine.counts();
         prop_assert_eq!(counts.players_in_rooms, 2 * self.live.len());

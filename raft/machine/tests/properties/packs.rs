@@ -1,4 +1,4 @@
-//! Packs that the cluster keeps: what is stored is what came, and none goes that is needed.
+//! Random steps and invariants for stored packs: the stored data matches the upload, and no pack in use is evicted.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use serverv2_machine::{
     StorePack,
 };
 
-/// Something about packs of a studio.
+/// A step that stores or activates a scripted pack.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum PackStep {
     Store { pack: u8, part: u16, bytes: u8 },
@@ -27,7 +27,7 @@ pub(crate) fn step() -> impl Strategy<Value = PackStep> {
 
 pub(crate) fn command(step: PackStep) -> Command {
     match step {
-        // Every third one has two parts.
+        // Every third pack has two parts.
         PackStep::Store { pack, part, bytes } => {
             let parts = if pack.is_multiple_of(3) { 2 } else { 1 };
             let bytes = Blob(vec![bytes; usize::from(bytes)].into());
@@ -41,7 +41,7 @@ pub(crate) fn own(pack: u8) -> PackRef {
     PackRef { engine: "js/1".into(), digest: Digest([pack; 32]) }
 }
 
-/// What somebody knows who only looks which packs are whole.
+/// Model that tracks which packs are complete.
 #[derive(Default)]
 pub(crate) struct Watcher {
     whole: BTreeSet<PackRef>,
@@ -58,14 +58,14 @@ impl Watcher {
         prop_assert!(packs.len() <= PACKS_STORED_MAX);
         let whole = packs.iter().filter(|it| it.whole).map(|it| it.pack.clone()).collect();
         for gone in self.whole.difference(&whole) {
-            prop_assert!(machine.active_pack() != Some(gone), "the active pack went");
-            prop_assert!(machine.rooms().all(|room| room.setup.pack != *gone), "a room needs it");
+            prop_assert!(machine.active_pack() != Some(gone), "the active pack was evicted");
+            prop_assert!(machine.rooms().all(|room| room.setup.pack != *gone), "a pack that a room uses was evicted");
         }
         for stored in &packs {
             let bytes = view.bytes(&stored.pack).map(|bytes| bytes.len());
             prop_assert_eq!(bytes, stored.whole.then_some(stored.bytes as usize));
         }
-        // No piece without its pack: here each part is one, and a pack has at most two.
+        // No orphaned chunks: here each part is one chunk, and a pack has at most two parts.
         let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
         let unfinished = packs.iter().filter(|it| !it.whole).count();
         let of_two = packs.iter().filter(|it| it.pack.digest.0[0].is_multiple_of(3)).count();

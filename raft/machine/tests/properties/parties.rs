@@ -1,4 +1,4 @@
-//! Parties: who is in one, who decides there, and where it fights.
+//! Random steps and invariants for private rooms: membership, hosts and battles.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,16 +18,16 @@ use crate::steps::{Who, who};
 
 type Holds = Result<(), TestCaseError>;
 
-/// Something about parties; numbers choose among the few things there are.
+/// A step that affects private rooms. Its numbers select from small fixed sets of values.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct PartyStep {
     pub(crate) who: Who,
     pub(crate) whom: u8,
     what: u8,
     party: usize,
-    /// Whether it is done by somebody of the party who may, whoever was chosen.
+    /// Whether to replace the chosen session with one that is allowed to perform the action.
     is_proper: bool,
-    /// Something unusual, by what is done.
+    /// Whether to use an invalid value; which one depends on the action.
     is_odd: bool,
 }
 
@@ -45,7 +45,7 @@ pub(crate) fn step() -> impl Strategy<Value = PartyStep> {
     )
 }
 
-/// The step as a command of this session, or of one that may, about this player.
+/// Converts the step to a command from this session (or an authorised one), targeting this player.
 pub(crate) fn command(
     step: PartyStep,
     session: SessionKey,
@@ -108,12 +108,13 @@ pub(crate) fn command(
 
 const PASSWORD: CodeHash = CodeHash([4; 32]);
 
-/// An odd one is too large.
+/// Returns a team, oversized if `is_odd` is set.
 fn team(is_odd: bool) -> Arc<str> {
     "x".repeat(if is_odd { TEAM_BYTES_MAX + 1 } else { 2 }).into()
 }
 
-/// One sort has a password, and one is played among browsers. An odd one has a lock that is too large.
+/// Returns one of three configurations. One has a password and one is peer-to-peer. If `is_odd` is set, the pack lock
+/// is oversized.
 fn config(sort: usize, is_odd: bool) -> PartyConfig {
     let rule_set: RuleSetId = if sort == 1 { "ranked" } else { "casual" }.parse().unwrap();
     PartyConfig {
@@ -127,11 +128,11 @@ fn config(sort: usize, is_odd: bool) -> PartyConfig {
     }
 }
 
-/// What somebody knows who only listens to the effects, and to the answers of those who make parties.
+/// Model built only from the effects and from the replies to commands that create private rooms.
 #[derive(Default)]
 pub(crate) struct Watcher {
     parties: BTreeMap<PartyCode, Arc<Party>>,
-    /// Closed ones, too: an answer may come again.
+    /// All codes seen, including those of closed rooms, because a reply may be repeated.
     known: BTreeSet<PartyCode>,
 }
 
@@ -184,20 +185,20 @@ fn a_session_is_in_at_most_one_party(machine: &Machine) -> Holds {
     let mut inside = BTreeSet::new();
     for party in machine.parties() {
         for member in party.members() {
-            prop_assert!(inside.insert(&member.session), "in two parties: {}", member.session);
+            prop_assert!(inside.insert(&member.session), "in two private rooms: {}", member.session);
             prop_assert_eq!(machine.party_of(&member.session), Some(party));
         }
     }
     let found = machine.sessions().filter(|(key, _)| machine.party_of(key).is_some());
-    prop_assert!(found.map(|(key, _)| key).all(|key| inside.contains(&key)), "in it unseen");
+    prop_assert!(found.map(|(key, _)| key).all(|key| inside.contains(&key)), "a session is indexed in a private room but is not a member");
     Ok(())
 }
 
 fn a_party_has_one_host_who_is_in_it(machine: &Machine) -> Holds {
     for party in machine.parties() {
         let players: BTreeSet<_> = party.members().map(|member| member.session.player).collect();
-        prop_assert_eq!(players.len(), party.members().count(), "somebody is there twice");
-        prop_assert!(players.contains(&party.host), "the host is gone");
+        prop_assert_eq!(players.len(), party.members().count(), "a player is a member twice");
+        prop_assert!(players.contains(&party.host), "the host is not a member");
     }
     Ok(())
 }

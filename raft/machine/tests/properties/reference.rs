@@ -1,4 +1,4 @@
-//! A machine that makes its own log: random steps become proposals that fit its state.
+//! A reference state machine that generates its own log: random steps become proposals that fit its state.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ use crate::packs::PackStep;
 use crate::steps::{NODES, Name, Step, Timed, Who};
 use crate::{bans, codes, hostile, invariants, lines, packs, parties, reports};
 
-/// Makes a log out of steps by looking at the reference machine, and checks that machine.
+/// Builds a log from steps by inspecting the reference state machine, and checks that state machine.
 pub(crate) struct Reference {
     pub(crate) machine: Machine,
     pub(crate) records: MemoryRecords,
@@ -70,7 +70,7 @@ impl Reference {
         if steps.len().is_multiple_of(2) {
             let request = this.request(1);
             this.propose(request, RaiseLevel { level: LATEST_LEVEL }.into(), None, true)?;
-            // Most places for packs are taken.
+            // Fill most of the pack slots.
             for pack in 1..15 {
                 this.step(&Step::Pack(PackStep::Store { pack, part: 0, bytes: 1 }), true)?;
             }
@@ -89,13 +89,13 @@ impl Reference {
         let mut client_key = None;
         let (node, command): (u64, Command) = match *step {
             Step::Up { node } => {
-                // A hostile proposal may have got ahead.
+                // A hostile proposal may have advanced the incarnation.
                 let known = self.machine.nodes().find(|it| it.id == NodeId(node));
                 let known = known.map_or(0, |it| it.incarnation.0);
                 let own = self.incarnations.entry(node).or_default();
                 *own = known.max(*own) + 1;
                 self.sequences.insert(node, 0);
-                // One of a studio's is loaded everywhere, so it can be active before the records have it.
+                // Every node has one scripted pack loaded, so it can be activated before it is stored.
                 let packs = vec![pack(), packs::own(0)];
                 let up = NodeUp { packs, level: LATEST_LEVEL, grace_ms: 0 };
                 (node, up.into())
@@ -233,7 +233,7 @@ impl Reference {
         client_key: Option<ScopedKey>,
         fresh: bool,
     ) -> Result<(), TestCaseError> {
-        // Stamps may step back a little; the machine's clock may not.
+        // Timestamps may go back slightly; the state machine's clock must not.
         let back = 10 * (self.proposals.len() as u64 % 4);
         let (at, wall) = (LogTime(self.now.saturating_sub(back)), WallTime(self.now));
         let proposal = Proposal { request, client_key, at, wall, seed: [5; 16], command };
@@ -241,7 +241,7 @@ impl Reference {
         self.proposals.push(proposal.clone());
         let (applied, went) = self.append(proposal, fresh)?;
         if is_new && let Ok(Reply::Issued(Issued { pair, .. })) = &applied.outcome {
-            prop_assert!(!self.machine.is_revoked(pair.access), "given although revoked");
+            prop_assert!(!self.machine.is_revoked(pair.access), "issued a token of a revoked family");
         }
         self.check(&applied, went)
     }
@@ -249,19 +249,19 @@ impl Reference {
     fn repeat(&mut self, proposal: &Proposal, fresh: bool) -> Result<(), TestCaseError> {
         let first = self.answers.iter().find(|it| it.request == proposal.request).unwrap().clone();
         let (applied, went) = self.append(proposal.clone(), fresh)?;
-        // The last of these once its node was forgotten.
+        // `NodeUnknown` occurs once the node has been removed.
         let unlearned = matches!(
             applied.outcome,
             Err(Rejection::StaleRequest | Rejection::StaleIncarnation | Rejection::NodeUnknown)
         );
-        // A request of an unregistered process left no trace, so its copy is a new request; a process
-        // that is not let in stays unregistered.
+        // A request from an unregistered process is not cached, so its duplicate counts as a new request. A process
+        // whose `NodeUp` was rejected stays unregistered.
         let of = self.proposals.iter().find(|it| it.request == proposal.request).unwrap();
         let not_let_in = matches!(of.command, Command::NodeUp(_)) && first.outcome.is_err();
         let unregistered =
             matches!(first.outcome, Err(Rejection::StaleIncarnation | Rejection::NodeUnknown));
         if !unregistered && !not_let_in {
-            prop_assert!(applied.effects.is_empty(), "a copy had effects: {applied}");
+            prop_assert!(applied.effects.is_empty(), "a duplicate had effects: {applied}");
             prop_assert!(unlearned || applied.outcome == first.outcome, "{first} then {applied}");
         }
         self.check(&applied, went)
@@ -330,7 +330,7 @@ impl Reference {
         let sequence = self.sequences.entry(node).or_default();
         *sequence += 1;
         let sequence = *sequence;
-        // A stranger that got in calls itself as it likes: only the machine knows how.
+        // If a hostile proposal registered an unknown node, only the state machine has its incarnation.
         let known = self.machine.nodes().find(|it| it.id == NodeId(node));
         let own = self.incarnations.get(&node).copied().map(Incarnation);
         let incarnation = own.or_else(|| known.map(|it| it.incarnation)).unwrap_or(Incarnation(0));
@@ -352,13 +352,13 @@ impl Reference {
         }
     }
 
-    /// This node, or the first that counts.
+    /// Returns this node if it is live, otherwise the first live node.
     fn live(&self, node: u64) -> u64 {
         let live: Vec<u64> = self.machine.nodes().filter(|it| it.live).map(|it| it.id.0).collect();
         if live.contains(&node) { node } else { live.first().copied().unwrap_or(node) }
     }
 
-    /// Who acts, and through which node and socket.
+    /// Returns the node, session and socket through which an actor sends commands.
     fn through(&self, who: Who) -> (u64, SessionKey, SocketId) {
         let session = session(who);
         match self.machine.session(&session).filter(|_| !who.stray) {
@@ -367,14 +367,14 @@ impl Reference {
         }
     }
 
-    /// One of the newest rooms, or one that never was.
+    /// Returns one of the newest rooms or a nonexistent one.
     fn room(&self, choice: usize) -> RoomId {
         let nowhere: RoomId = "nowhere______________".parse().unwrap();
         let newest = self.rooms.len().min(4);
         self.rooms.iter().rev().nth(choice % (newest + 1)).copied().unwrap_or(nowhere)
     }
 
-    /// One of the newest tokens and its owner, or one that was never given.
+    /// Returns one of the newest tokens with its owner, or a token that was never issued.
     fn token(&self, choice: usize, stranger: u8) -> (PlayerId, TokenId) {
         let newest = self.tokens.len().min(6);
         let given = self.tokens.iter().rev().nth(choice % (newest + 1)).copied();

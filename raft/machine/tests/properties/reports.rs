@@ -1,4 +1,4 @@
-//! Battle reports: what is counted along is what a recount gives, and statistics count each end once.
+//! Random steps and invariants for battle reports: the counters match a recount, and statistics count each battle once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use serverv2_machine::{
     Seat, SetReports, StoreReport, WallTime, WhyMissing,
 };
 
-/// Something about reports.
+/// A step that affects reports.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ReportStep {
     Set { enabled: bool },
@@ -53,7 +53,7 @@ pub(crate) fn command(step: ReportStep, room: impl FnOnce(usize) -> RoomId) -> C
     }
 }
 
-/// What somebody knows of all battles who only listens to the effects.
+/// Model of all battles, built only from the effects.
 #[derive(Default)]
 pub(crate) struct Listener {
     players: BTreeMap<RoomId, [PlayerId; 2]>,
@@ -110,7 +110,7 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     let statistics = ReportStatistics {
         battles: ended.len() as u64,
         players: (side(0) + side(1)) as u64,
-        // All stamps are of the first day of 1970, a Thursday.
+        // All timestamps fall on the first day of 1970, a Thursday.
         since_day: ended.len() as u64,
         since_week: ended.len() as u64,
         seconds: ended.iter().filter_map(|row| row.end).map(|end| u64::from(end.seconds)).sum(),
@@ -127,7 +127,7 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
     let awaited = rows.iter().rev().filter(|row| row.messages == ReportMessages::Pending);
     prop_assert!(awaited.map(|row| row.room).eq(pending.iter().map(|it| it.room)));
     for head in &pending {
-        prop_assert!(view.pending_battle(head).is_some(), "nothing to render from");
+        prop_assert!(view.pending_battle(head).is_some(), "a pending report has no set-up and inputs");
     }
     let mut of_player: BTreeMap<PlayerId, Vec<ReportRow>> = BTreeMap::new();
     for row in &rows {
@@ -147,7 +147,7 @@ fn recount(records: &MemoryRecords) -> Result<(), TestCaseError> {
             own.get(1..).unwrap_or_default()[..].iter().take(2).cloned().collect::<Vec<_>>()
         );
     }
-    // One row, one id, a place in the list of each player who is known, and no piece of another one.
+    // Each report has one row, one id and one index entry per unerased player, and there are no orphaned chunks.
     let known = rows.iter().flat_map(|row| row.players).filter(|player| !player.is_erased());
     let count = |tag: u8| records.all().filter(|(key, _)| key[0] == tag).count();
     prop_assert_eq!(

@@ -1,4 +1,4 @@
-//! Random steps, over few players, sessions, nodes and rooms, so that they meet.
+//! Random steps over a small number of players, sessions, nodes and rooms, so that they interact.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -12,7 +12,7 @@ use crate::reports::{self, ReportStep};
 
 pub(crate) const NODES: u64 = 3;
 
-/// One random step. Small numbers choose among the few things there are.
+/// One random step. Its numbers select from small fixed sets of values.
 #[derive(Clone, Debug)]
 pub(crate) enum Step {
     Up {
@@ -32,7 +32,7 @@ pub(crate) enum Step {
         chosen: bool,
         authenticated: bool,
     },
-    /// The session's current socket, or one that may be an older one.
+    /// Closes the session's current socket, or one that may be older.
     Close {
         who: Who,
         socket: Option<u8>,
@@ -67,17 +67,17 @@ pub(crate) enum Step {
         late: bool,
         why: bool,
     },
-    /// One of a player's sessions, or all.
+    /// Ends one or all of a player's sessions.
     EndSessions {
         who: Who,
         all: bool,
         grace_ms: u64,
     },
-    /// A guest with tokens; he exists from then on.
+    /// Creates a guest with tokens.
     Enroll {
         player: u8,
     },
-    /// One of the newest tokens, or one that nobody gave.
+    /// Refreshes one of the newest tokens, or one that was never issued.
     Refresh {
         player: u8,
         token: usize,
@@ -87,29 +87,29 @@ pub(crate) enum Step {
         token: usize,
         remaining_ms: u64,
     },
-    /// About verification codes and addresses.
+    /// Verification codes and email addresses.
     Code(CodeStep),
-    /// About battle reports.
+    /// Battle reports.
     Report(ReportStep),
-    /// About packs that the cluster keeps.
+    /// Stored packs.
     Pack(PackStep),
-    /// About lines, ratings and blocks.
+    /// Queues, ratings and blocks.
     Line(LineStep),
-    /// About parties.
+    /// Private rooms.
     Party(PartyStep),
-    /// About who may not play, and who is forgotten.
+    /// Bans and player erasure.
     Ban(u8, BanStep),
     Tick,
-    /// An earlier proposal comes again.
+    /// Repeats an earlier proposal.
     Repeat {
         which: usize,
     },
-    /// The proposing node forgets its oldest requests.
+    /// Advances a node's deduplication floor.
     Floor {
         node: u64,
         back: u64,
     },
-    /// What no node of ours proposes.
+    /// A command that a correct node never proposes.
     Hostile {
         what: u8,
         who: Who,
@@ -118,18 +118,18 @@ pub(crate) enum Step {
     },
 }
 
-/// How a hostile proposal calls itself.
+/// The kind of request id that a hostile proposal uses.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Name {
-    /// As any other.
+    /// A normal, unused id.
     Fresh,
-    /// As one that was there before, or may come.
+    /// A sequence number that was already used or may be used later.
     Sequence(u64),
-    /// As one of an earlier process.
+    /// An id of an earlier process.
     FormerProcess,
-    /// As one of a process that did not start yet.
+    /// An id of a process that has not started yet.
     NextProcess,
-    /// As one of a node that never was.
+    /// An id of an unknown node.
     Stranger,
 }
 
@@ -138,11 +138,11 @@ pub(crate) struct Who {
     pub(crate) player: u8,
     pub(crate) session: u8,
     pub(crate) node: u64,
-    /// Acts through a node or socket that doesn't count: rare, or nothing would ever happen.
+    /// Whether to act through the wrong node or socket. Rare, or hardly any command would succeed.
     pub(crate) stray: bool,
 }
 
-/// A step, how long after the last one it is stamped, and whether it begins a new entry.
+/// A step, its delay after the previous one, and whether it starts a new entry.
 pub(crate) type Timed = (Step, u64, bool);
 
 pub(crate) fn who() -> impl Strategy<Value = Who> {
@@ -219,7 +219,7 @@ pub(crate) fn steps() -> impl Strategy<Value = Vec<Timed>> {
     vec((step(), pause(), any::<bool>()), 1..300)
 }
 
-/// Steps of players who keep each other company: most of them are connected, and much happens in lines and parties.
+/// Generates steps in which most players are connected and most activity is in queues and private rooms.
 pub(crate) fn in_company() -> impl Strategy<Value = Vec<Timed>> {
     let open = |who| Step::Open { who, socket: 0, address: 0, chosen: true, authenticated: false };
     let step = prop_oneof![
@@ -239,7 +239,7 @@ pub(crate) fn in_company() -> impl Strategy<Value = Vec<Timed>> {
             let node = 1 + u64::from(player) % NODES;
             (open(Who { player, session, node, stray: false }), 0, false)
         };
-        // An even number of them is for the newest level.
+        // An even number of steps selects the latest feature level.
         let last = (!steps.len().is_multiple_of(2)).then_some((Step::Tick, 0, false));
         everybody.map(arrive).chain(steps).chain(last).collect()
     })

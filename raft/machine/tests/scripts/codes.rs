@@ -1,4 +1,4 @@
-//! Commands about verification codes as scripts write them. A code is any short word, and so is its hash.
+//! Parses the script commands for verification codes. A code is any short word and serves as its own hash.
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
@@ -55,7 +55,7 @@ fn purpose(text: &str) -> Result<Purpose, Failure> {
     match text {
         "bind" => Ok(Purpose::Bind),
         "recover" => Ok(Purpose::Recover),
-        _ => Err("not a purpose".into()),
+        _ => Err("invalid purpose".into()),
     }
 }
 

@@ -1,4 +1,4 @@
-//! Commands as scripts write them.
+//! Parses the commands of test scripts.
 
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ impl World {
         })
     }
 
-    /// `ann`, or a network such as `192.0.2.0/24`.
+    /// Parses a ban target: a player such as `ann`, or a network such as `192.0.2.0/24`.
     pub(crate) fn banned(&mut self, text: &str) -> Banned {
         match text.parse() {
             Ok(network) => Banned::Network(network),
@@ -195,8 +195,8 @@ impl World {
         Ok(AppendInput { session, room, input }.into())
     }
 
-    /// `create-holder NAME`, `refresh NAME tN`, `revoke tN`; `t2` is the second token ever given, `old-x`
-    /// one of the server before.
+    /// Parses `create-holder NAME`, `refresh NAME tN` and `revoke tN`. `t2` is the second token ever issued, and
+    /// `old-x` is a token from the Node server.
     fn token_command(
         &mut self,
         name: &str,
@@ -261,6 +261,6 @@ fn seat(text: &str) -> Result<Seat, Failure> {
     match text {
         "A" => Ok(Seat::A),
         "B" => Ok(Seat::B),
-        _ => Err("not a seat".into()),
+        _ => Err("invalid seat".into()),
     }
 }
