@@ -1,6 +1,7 @@
-//! The cluster under test: real server processes, ways between each two of them, and a real Redis.
+//! The cluster under test: real server processes, a controllable link between each pair, and a real Redis.
 //!
-//! Everything is pid-exact, listens on this machine alone, and is gone with this program, however it ends.
+//! Processes are only ever addressed by their exact pid, listen only on this host, and are terminated with this program
+//! however it exits.
 
 pub(crate) mod clock;
 mod containers;
@@ -39,51 +40,51 @@ use crate::client::Http;
 use crate::record::log::Log;
 use crate::record::{History, Life, Line, Status};
 
-/// Longest wait for a node's word on how it stands.
+/// Timeout for a node's status request.
 const STATUS_PATIENCE: Duration = Duration::from_secs(1);
 const SECRET: &str = "a secret of this run that nobody else needs to know";
-/// What the log decided is told by each node, with the log's index and the request.
+/// Log filter that makes each node log the effects of every entry, with the log index and the request id.
 const LOG_LEVEL: &str =
     "info,transcript=debug,serverv2::gateway=debug,serverv2::battle::host::mailbox=debug";
-/// The environment's variable that names a bug on purpose to the server.
+/// Environment variable that enables a planted bug in the server.
 const PLANTED: &str = "PLANTED";
-/// The election time-outs that nodes have, milliseconds: the least and the longest. They are the server's defaults.
+/// Minimum and maximum election timeout in milliseconds. These are the server's defaults.
 pub(crate) const ELECTION_MS: (u64, u64) = (200, 400);
-/// The prefix of keys in Redis.
+/// Prefix of the Redis keys.
 pub(crate) const REDIS_PREFIX: &str = "chaos:";
-/// So small that snapshots are made, sent and read all the time.
+/// Small enough that snapshots are constantly created, sent and loaded.
 const SNAPSHOT_ENTRIES: u32 = 100;
 const KEEP_ENTRIES: u32 = 200;
-/// How long a node tells that it goes, and how long it takes to cut its clients; seconds.
+/// Length in seconds of both the drain notice and the drain period.
 const DRAIN_SECONDS: &str = "1";
-/// Longest wait for the end of a node that was asked to stop.
+/// Timeout for a node's graceful shutdown.
 pub(crate) const STOP_PATIENCE: Duration = Duration::from_secs(20);
 
-/// What a cluster is made of.
+/// Configuration of a test cluster.
 #[derive(Clone, Debug)]
 pub(crate) struct Make {
     pub(crate) mode: Mode,
     pub(crate) nodes: usize,
     pub(crate) binary: PathBuf,
     pub(crate) redis: bool,
-    /// Disks that can fail and forget.
+    /// Whether disks can fail and lose unsynced writes.
     pub(crate) faulty_disks: bool,
-    /// Clocks that can be set.
+    /// Whether each node has its own adjustable clock.
     pub(crate) own_clocks: bool,
-    /// Disks that only say that they sync: the proof that a loss is noticed.
+    /// Whether disks only pretend to sync, to prove that data loss is detected.
     pub(crate) lying_disks: bool,
-    /// The bug that the nodes have on purpose.
+    /// The planted bug to enable in the nodes.
     pub(crate) planted: Option<&'static str>,
-    /// Games by rules of their own, to be played instead of the built-in one.
+    /// Games with scripted rules to play instead of the built-in one.
     pub(crate) games: Vec<Game>,
 }
 
-/// Nodes, links and Redis of one run.
+/// The nodes, links and Redis of one run.
 pub(crate) struct Cluster {
     pub(crate) make: Make,
     nodes: Vec<tokio::sync::Mutex<Node>>,
     addresses: Vec<SocketAddr>,
-    /// The id of the node at each place: another one after its folder was wiped.
+    /// Node id at each index. It changes when the node's directory is wiped.
     ids: Mutex<Vec<u64>>,
     pub(crate) links: Links,
     pub(crate) redis: Option<tokio::sync::Mutex<Redis>>,
@@ -92,7 +93,7 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts everything on empty folders and waits until all nodes are ready.
+    /// Starts the cluster on empty directories and waits until all nodes are ready.
     pub(crate) async fn start(
         make: Make,
         data: &Path,
@@ -124,7 +125,7 @@ impl Cluster {
         let (mut nodes, mut addresses) = (Vec::new(), Vec::new());
         for (at, (http, peers)) in ports.into_iter().enumerate() {
             let folder = data.join(format!("node-{}", at + 1));
-            std::fs::create_dir(&folder).doing("make a node's folder")?;
+            std::fs::create_dir(&folder).doing("create a node's data directory")?;
             let env = settings(&make, at, &links, &packs)?;
             let log = Log::make(evidence, at, history.began())?;
             let disk = make.faulty_disks.then(Disk::new);
@@ -143,7 +144,7 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// The places of all nodes.
+    /// Returns the indexes of all nodes.
     pub(crate) fn all(&self) -> Vec<usize> {
         (0..self.nodes.len()).collect()
     }
@@ -152,31 +153,31 @@ impl Cluster {
         self.nodes.len()
     }
 
-    /// Where clients reach a node.
+    /// Returns a node's client address.
     pub(crate) fn address(&self, at: usize) -> SocketAddr {
         self.addresses[at]
     }
 
-    /// One node, for as long as this is held.
+    /// Locks a node.
     pub(crate) async fn node(&self, at: usize) -> MutexGuard<'_, Node> {
         self.nodes[at].lock().await
     }
 
-    /// The same, unless somebody else holds it.
+    /// Locks a node, or returns `None` if it is already locked.
     pub(crate) fn node_if_free(&self, at: usize) -> Option<MutexGuard<'_, Node>> {
         self.nodes[at].try_lock().ok()
     }
 
-    /// Writes down what became of a node's process.
+    /// Records a lifecycle event of a node's process in the history.
     pub(crate) fn tell(&self, at: usize, life: Life) {
         self.history.write(|t| Line::Node { t, node: at, life });
     }
 
-    /// Starts those of these nodes that do not run, at once, and waits until they are ready.
+    /// Concurrently starts those of the given nodes that are not running, and waits until they are ready.
     pub(crate) async fn start_nodes(&self, places: &[usize]) -> Result<(), Broken> {
         let starting = places.iter().map(|at| self.start_node(*at));
         let started = futures::future::join_all(starting).await;
-        // Of all: the first may only have waited for another one.
+        // Report all errors: the first node may only have failed while waiting for another.
         let failed: Vec<_> =
             started.into_iter().filter_map(|it| Some(it.err()?.to_string())).collect();
         if failed.is_empty() { Ok(()) } else { Err(Broken::new("start nodes", failed.join("\n"))) }
@@ -190,7 +191,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Starts a node that does not run, and waits for nothing.
+    /// Starts a node if it is not running, without waiting for it to be ready.
     pub(crate) async fn launch(&self, at: usize) -> Result<(), Broken> {
         let mut node = self.node(at).await;
         if node.is_running() {
@@ -203,20 +204,20 @@ impl Cluster {
         Ok(())
     }
 
-    /// `kill -9`; false if it was not running.
+    /// Kills a node with SIGKILL. Returns false if it was not running.
     pub(crate) async fn kill(&self, at: usize) -> bool {
         let mut node = self.node(at).await;
         if !node.is_running() {
             return false;
         }
-        // A dead process's port refuses, from the moment of its death.
+        // A dead process's port must refuse connections from the moment that it dies.
         self.links.shut(End::Node(at), true);
         let killed = node.kill().is_some();
         self.tell(at, Life::Killed);
         killed
     }
 
-    /// SIGTERM, and its orderly end.
+    /// Sends SIGTERM and waits for the node to exit. Returns true if it exited cleanly.
     pub(crate) async fn stop(&self, at: usize) -> bool {
         let mut node = self.node(at).await;
         let status = node.terminate(STOP_PATIENCE).await;
@@ -226,7 +227,7 @@ impl Cluster {
         code == Some(0)
     }
 
-    /// Writes down whoever died by himself; true if somebody has.
+    /// Records the nodes that have exited on their own. Returns true if there were any.
     pub(crate) fn notice_deaths(&self) -> bool {
         let mut noticed = false;
         for at in self.all() {
@@ -239,25 +240,25 @@ impl Cluster {
         noticed
     }
 
-    /// Writes down an end that a node came to by itself.
+    /// Records that a node exited on its own.
     pub(crate) fn died(&self, at: usize, status: std::process::ExitStatus) {
         use std::os::unix::process::ExitStatusExt as _;
         self.links.shut(End::Node(at), true);
         self.tell(at, Life::Died { code: status.code(), signal: status.signal() });
     }
 
-    /// How a node says that it stands.
+    /// Fetches a node's Raft status.
     pub(crate) async fn status(&self, at: usize) -> Option<Status> {
         status_of(self.address(at)).await
     }
 
-    /// How all nodes that answer stand.
+    /// Fetches the Raft status of every node that responds.
     pub(crate) async fn statuses(&self) -> Vec<(usize, Status)> {
         let asking = self.all().into_iter().map(async |at| Some((at, self.status(at).await?)));
         futures::future::join_all(asking).await.into_iter().flatten().collect()
     }
 
-    /// The place of the leader of the highest term that anybody knows, and that term.
+    /// Returns the index and term of the leader with the highest term that any node reports.
     pub(crate) async fn leader(&self) -> Option<(usize, u64)> {
         let statuses = self.statuses().await;
         let known = statuses.into_iter().filter_map(|(_, it)| Some((it.term, it.leader?)));
@@ -266,7 +267,7 @@ impl Cluster {
     }
 }
 
-/// How the node at this address says that it stands.
+/// Fetches the Raft status of the node at this address.
 pub(crate) async fn status_of(address: SocketAddr) -> Option<Status> {
     let answer = Http::get(address, "/cluster/status").send(STATUS_PATIENCE).await.ok()?;
     serde_json::from_value(answer.body["raft"].clone()).ok()
@@ -290,7 +291,7 @@ fn settings(
     settings.push(("PEERS".to_owned(), peers.join(",")));
     if !make.games.is_empty() {
         settings.push(("PACKS_DIR".to_owned(), packs.display().to_string()));
-        // They have more choices than the built-in one, and players here take little time for each.
+        // Scripted games have more choices than the built-in one, and the test players make them quickly.
         settings.push(("SOCKET_EVENTS_BURST".to_owned(), "10000".to_owned()));
     }
     if make.redis {
@@ -300,7 +301,7 @@ fn settings(
     Ok(settings)
 }
 
-/// The settings that don't say where others are.
+/// Returns a node's settings, except for the addresses of other processes.
 fn own_settings(make: &Make, at: usize) -> Vec<(String, String)> {
     let (least, longest) = ELECTION_MS;
     let mut settings = vec![
@@ -308,7 +309,7 @@ fn own_settings(make: &Make, at: usize) -> Vec<(String, String)> {
         ("JWT_SECRET", SECRET.to_owned()),
         ("CLUSTER_SECRET", SECRET.to_owned()),
         ("GUEST_AUTH", "token".to_owned()),
-        // All clients come from this machine.
+        // All clients connect from this host.
         ("RATE_LIMIT_AUTH", "0".to_owned()),
         ("RATE_LIMIT_EMAIL", "0".to_owned()),
         ("LOG_FORMAT", "json".to_owned()),

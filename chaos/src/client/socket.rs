@@ -1,5 +1,5 @@
-//! A Socket.IO client over a websocket, as plain as the protocol: it answers both kinds of pings, hands out
-//! what it hears in order, and says of each question whether there was an answer.
+//! Minimal Socket.IO client over WebSocket. It responds to both kinds of ping, delivers events in order, and reports
+//! for each request whether it was acked.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -21,15 +21,15 @@ use super::frames::{self, Frame};
 use super::http;
 use super::npm::{Line, Npm};
 
-/// What is heard, frame by frame; an error is the end, and says why.
+/// Stream of received frames. An error ends the stream and gives the reason.
 type Heard = BoxStream<'static, Result<String, String>>;
 
-/// Frames that wait to be sent.
+/// Capacity of the send queue.
 const UNSENT_MAX: usize = 64;
-/// Events that nobody has taken yet; more than a battle has.
+/// Capacity of the event queue. Larger than a whole battle.
 const UNHEARD_MAX: usize = 8_192;
 
-/// As whom, where and how somebody connects.
+/// Connection parameters: the server address, the source address and the credentials.
 #[derive(Clone, Debug)]
 pub(crate) struct Dial {
     pub(crate) address: SocketAddr,
@@ -37,29 +37,29 @@ pub(crate) struct Dial {
     pub(crate) player: String,
     pub(crate) session: String,
     pub(crate) token: Option<String>,
-    /// The client to do it with, if it is the official one.
+    /// The official client, if it is to be used instead of the built-in one.
     pub(crate) npm: Option<Npm>,
 }
 
-/// Why somebody is not connected.
+/// Error of a connection attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NotIn {
-    /// The server says why.
+    /// The server rejected the connection with this message.
     Refused(String),
-    /// There is no connection, or no answer.
+    /// The connection failed or timed out.
     Lost(String),
 }
 
-/// What is heard, in the order in which it came.
+/// An event received on a socket.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
-    /// A pushed event and its argument.
+    /// A server event and its argument.
     Push(String, Value),
-    /// The last one.
+    /// The connection ended. Always the last event.
     Gone { dismissed: bool, why: String },
 }
 
-/// What the server said to a question.
+/// Result of emitting an event with an ack.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Said {
     Success(Value),
@@ -67,14 +67,14 @@ pub(crate) enum Said {
         code: String,
         details: String,
     },
-    /// The connection ended first, or the time was over.
+    /// No ack: the connection ended first, or the request timed out.
     Nothing(String),
 }
 
-/// Who waits for which answer; `None` once the connection is gone.
+/// Pending acks by id. `None` once the connection has ended.
 type Waiting = Arc<Mutex<Option<BTreeMap<u64, oneshot::Sender<Value>>>>>;
 
-/// A connected client. Dropping it cuts the connection without a word.
+/// A connected client. Dropping it closes the connection without a disconnect packet.
 pub(crate) struct Socket {
     id: String,
     out: mpsc::Sender<String>,
@@ -85,7 +85,7 @@ pub(crate) struct Socket {
 }
 
 impl Socket {
-    /// Connects and joins the namespace.
+    /// Connects and joins the default namespace.
     pub(crate) async fn connect(dial: &Dial, patience: Duration) -> Result<Self, NotIn> {
         let connecting = tokio::time::timeout(patience, Self::open(dial));
         connecting.await.unwrap_or_else(|_| Err(NotIn::Lost("no answer in time".to_owned())))
@@ -101,7 +101,7 @@ impl Socket {
         };
         loop {
             let Some(frame) = heard.next().await else {
-                return Err(NotIn::Lost("closed before an answer".to_owned()));
+                return Err(NotIn::Lost("closed during the handshake".to_owned()));
             };
             match frames::decode(&frame.map_err(NotIn::Lost)?) {
                 Some(Frame::Connected(id)) => {
@@ -111,7 +111,7 @@ impl Socket {
                 Some(Frame::Refused(text)) => return Err(NotIn::Refused(text)),
                 Some(Frame::Ping) if mouth.say(frames::PONG.to_owned()).await => {}
                 Some(Frame::Open | Frame::Noop) => {}
-                other => return Err(NotIn::Lost(format!("unexpected: {other:?}"))),
+                other => return Err(NotIn::Lost(format!("unexpected frame: {other:?}"))),
             }
         }
     }
@@ -132,12 +132,12 @@ impl Socket {
         Self { id, out, events, waiting, next_ack, tasks: [writer, reader] }
     }
 
-    /// The server's id of this connection.
+    /// Returns the socket id assigned by the server.
     pub(crate) fn id(&self) -> &str {
         &self.id
     }
 
-    /// Emits an event and waits for its answer.
+    /// Emits an event and waits for its ack.
     pub(crate) async fn ask(&self, name: &str, args: &[&Value], patience: Duration) -> Said {
         let id = self.next_ack.fetch_add(1, Ordering::Relaxed);
         let (answer, answered) = oneshot::channel();
@@ -161,24 +161,24 @@ impl Socket {
         }
     }
 
-    /// The next thing that is heard; `None` if nothing comes in this time.
+    /// Receives the next event, or returns `None` on timeout.
     pub(crate) async fn next(&mut self, within: Duration) -> Option<Event> {
         match tokio::time::timeout(within, self.events.recv()).await {
             Ok(Some(event)) => Some(event),
-            Ok(None) => Some(Event::Gone { dismissed: false, why: "ended before".to_owned() }),
+            Ok(None) => Some(Event::Gone { dismissed: false, why: "already disconnected".to_owned() }),
             Err(_) => None,
         }
     }
 
-    /// What has been heard and not been taken.
+    /// Returns the next queued event without waiting.
     pub(crate) fn heard(&mut self) -> Option<Event> {
         self.events.try_recv().ok()
     }
 
-    /// Leaves the namespace, as a client that says goodbye.
+    /// Disconnects gracefully with a disconnect packet.
     pub(crate) async fn leave(self) {
         let _ = self.out.send("41".to_owned()).await;
-        // It is on its way when the writer has taken it; what is lost here is lost on a network, too.
+        // Give the writer time to send it. Losing it here is no different from losing it on the network.
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
@@ -192,14 +192,14 @@ fn read_envelope(envelope: &Value) -> Said {
     }
 }
 
-/// Where frames are said.
+/// Sending half of a connection.
 enum Mouth {
     Own(SplitSink<WebSocketStream<TcpStream>, Message>),
     Npm(Line),
 }
 
 impl Mouth {
-    /// Says a frame; false if the connection is gone.
+    /// Sends a frame. Returns false if the connection has ended.
     async fn say(&mut self, frame: String) -> bool {
         match self {
             Self::Own(sink) => sink.send(Message::text(frame)).await.is_ok(),
@@ -208,7 +208,7 @@ impl Mouth {
     }
 }
 
-/// Begins to connect by a websocket of our own.
+/// Opens a WebSocket with the built-in client and sends the connect packet.
 async fn open_own(dial: &Dial) -> Result<(Mouth, Heard), String> {
     let stream = http::connect(dial.address, dial.from).await.map_err(|error| error.to_string())?;
     let url = format!(
@@ -256,7 +256,7 @@ async fn read(
             }
             Some(Frame::Event(name, argument)) => {
                 if heard.try_send(Event::Push(name, argument)).is_err() {
-                    "nobody takes what is heard".clone_into(&mut why);
+                    "the event queue is full".clone_into(&mut why);
                     break;
                 }
             }
@@ -270,19 +270,19 @@ async fn read(
             Some(Frame::Close) => "the transport was closed".clone_into(&mut why),
             Some(_) => {}
             None => {
-                why = format!("not understood: {}", text.chars().take(200).collect::<String>());
+                why = format!("invalid frame: {}", text.chars().take(200).collect::<String>());
                 break;
             }
         }
     }
-    // Whoever waits for an answer learns that there will be none.
+    // Dropping the senders fails all pending acks.
     drop(waiting.lock().take());
     let _ = heard.send(Event::Gone { dismissed, why }).await;
 }
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // Both halves of the stream go with their tasks, and the connection with them.
+        // The tasks own both halves of the stream, so aborting them closes the connection.
         self.tasks.iter().for_each(JoinHandle::abort);
     }
 }

@@ -1,8 +1,8 @@
-//! The containers of `docker-compose.yml`, in an engine of this program's own.
+//! Runs the containers of `docker-compose.yml` in a private Docker engine.
 //!
-//! The engine lives in namespaces for processes and mounts of its own, and in the network namespace of this program
-//! (`mode.rs`): with its first process all that it started dies, and so does that process with this program.
-//! Images are made of the given server and of Debian's packages (`tests/compose/engine.sh`): no registry is asked.
+//! The engine has its own PID and mount namespaces, and shares this program's network namespace (`mode.rs`). Everything
+//! that it starts dies with its init process, which in turn dies with this program. Images are built from the given
+//! server binary and Debian packages (`tests/compose/engine.sh`), without using a registry.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -25,17 +25,17 @@ const COMPOSE: &str = "docker-compose.yml";
 const SCRIPT: &str = "tests/compose/engine.sh";
 const NETWORK: &str = "chaos_cluster";
 const PROJECT: &str = "chaos";
-/// The first numbers of all addresses.
+/// The first three octets of all container addresses.
 const ADDRESSES: &str = "10.79.0";
-/// Longest wait for the engine.
+/// Timeout for the engine to start.
 const ENGINE_PATIENCE: Duration = Duration::from_secs(60);
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
-/// Longest wait for the end of all that was in the containers.
+/// Timeout for the containers' cgroups to become empty.
 const GROUPS_PATIENCE: Duration = Duration::from_secs(5);
-/// What the file itself says, and what must stay as it says it.
+/// Settings that the Compose file defines and that must not be overridden.
 const OF_THE_FILE: [&str; 5] = ["NODE_ID", "PEERS", "JWT_SECRET", "CLUSTER_SECRET", "REDIS_URL"];
 
-/// One container.
+/// Handle to one container.
 #[derive(Clone, Debug)]
 pub(crate) struct Container {
     name: String,
@@ -48,14 +48,14 @@ impl Container {
         docker(&self.socket)
     }
 
-    /// Starts it and stays with it until it ends.
+    /// Returns a command that starts the container and stays attached until it exits.
     pub(super) fn start(&self) -> Command {
         let mut command = self.docker();
         command.args(["start", "--attach", &self.name]);
         command
     }
 
-    /// Sends a signal to its first process.
+    /// Sends a signal to the container's init process.
     pub(super) fn signal(&self, name: &str) -> Result<(), Broken> {
         run(self.docker().args(["kill", "--signal", name, &self.name]), "").map(drop)
     }
@@ -71,12 +71,12 @@ impl Container {
         said.is_ok_and(|said| said.trim() == "true")
     }
 
-    /// Takes it off its network, with all that it is connected to.
+    /// Disconnects the container from its network.
     pub(crate) fn disconnect(&self) -> Result<(), Broken> {
         run(self.docker().args(["network", "disconnect", NETWORK, &self.name]), "").map(drop)
     }
 
-    /// Puts it back where it was.
+    /// Reconnects the container with its original address.
     pub(crate) fn connect(&self) -> Result<(), Broken> {
         let address = self.address.to_string();
         let mut docker = self.docker();
@@ -91,18 +91,19 @@ fn docker(socket: &Path) -> Command {
     command
 }
 
-/// All containers of a cluster, and the engine under them. Dropped, they are gone.
+/// All containers of a cluster, and their engine. Dropping this removes them.
 pub(crate) struct Containers {
     containers: BTreeMap<End, Container>,
-    /// A change that can't be made here was asked for.
+    /// The first requested link change, which this mode does not support.
     refused: Mutex<Option<Broken>>,
-    // In this order: groups can go when nobody is in them any more.
+    // Drop order matters: cgroups can only be removed once they are empty.
     _engine: Process,
     _groups: Groups,
 }
 
 impl Containers {
-    /// Starts an engine whose files are below this folder, and makes the containers; `settings` are those of each node.
+    /// Starts an engine with its files under the given directory, and creates the containers. `settings` holds each
+    /// node's settings.
     pub(super) fn make(
         make: &Make,
         folder: &Path,
@@ -110,7 +111,7 @@ impl Containers {
     ) -> Result<Self, Broken> {
         run(tool("ip").args(["route", "replace", "local", CLIENTS, "dev", "lo"]), "")?;
         let folder = folder.join("engine");
-        std::fs::create_dir(&folder).doing("make the engine's folder")?;
+        std::fs::create_dir(&folder).doing("create the engine's directory")?;
         let socket = folder.join("docker.sock");
         let engine = engine(&folder, &socket)?;
         let mut images = tool("bash");
@@ -131,7 +132,7 @@ impl Containers {
         let names: Vec<String> = services.keys().cloned().collect();
         let more = json!({ "services": services });
         let more_at = folder.join("more.yml");
-        std::fs::write(&more_at, more.to_string()).doing("write what compose is told")?;
+        std::fs::write(&more_at, more.to_string()).doing("write the Compose override file")?;
         let mut compose = tool("docker-compose");
         compose
             .args(["--project-name", PROJECT, "--file", COMPOSE, "--file"])
@@ -148,7 +149,7 @@ impl Containers {
     }
 
     fn refuse(&self, way: &[Way]) {
-        let why = Broken::new(format!("change {way:?}"), "containers have no ways of their own");
+        let why = Broken::new(format!("change {way:?}"), "containers do not support link faults");
         self.refused.lock().get_or_insert(why);
     }
 }
@@ -188,12 +189,12 @@ fn engine(folder: &Path, socket: &Path) -> Result<Process, Broken> {
     Ok(engine)
 }
 
-/// Where the containers' control groups are: the only thing of theirs that outlives them.
+/// Returns the name of the containers' parent cgroup, the only resource that outlives them.
 pub(crate) fn cgroup() -> String {
     format!("serverv2-chaos-{}", std::process::id())
 }
 
-/// Removes them once they are empty, when it is dropped.
+/// Guard that removes the containers' cgroups on drop, once they are empty.
 struct Groups;
 
 impl Drop for Groups {
@@ -217,7 +218,7 @@ fn service(name: &str, address: Ipv4Addr, settings: &[(String, String)]) -> Valu
     let environment: BTreeMap<&String, &String> = own.map(|(name, value)| (name, value)).collect();
     json!({
         "container_name": name,
-        // Who ends by himself is to be seen to.
+        // An unexpected exit must stay visible.
         "restart": "no",
         "environment": environment,
         "networks": { "cluster": { "ipv4_address": address } },
@@ -228,7 +229,7 @@ fn redis(name: &str, address: Ipv4Addr) -> Value {
     json!({
         "container_name": name,
         "restart": "no",
-        // It comes back empty, as in the other modes.
+        // Redis restarts empty, as in the other modes.
         "command": ["redis-server", "--requirepass", PASSWORD, "--maxmemory-policy", "noeviction", "--save", ""],
         "networks": { "cluster": { "ipv4_address": address } },
     })
@@ -240,7 +241,7 @@ impl Fabric for Containers {
     }
 
     fn address(&self, _: End, to: End) -> Result<String, Broken> {
-        Err(Broken::new(format!("find a way to {to}"), "the compose file says it"))
+        Err(Broken::new(format!("find the address of {to}"), "the Compose file defines it"))
     }
 
     fn set(&self, ways: &[Way], _: Condition) {

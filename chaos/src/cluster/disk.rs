@@ -1,5 +1,5 @@
-//! Disks that fail, are slow or full, and that forget what was not synced: the libraries of `tests/faults`,
-//! preloaded into the server. A C compiler makes them; where there is none, such faults are skipped.
+//! Simulated disks that can fail, be slow, fill up and lose unsynced writes, using the libraries in `tests/faults`
+//! preloaded into the server. Requires a C compiler; without one, disk faults are skipped.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -19,7 +19,7 @@ mod faulty;
 #[path = "../../../tests/faults/powercut.rs"]
 mod powercut;
 
-/// Compiles what is preloaded.
+/// Compiles the preloaded libraries.
 pub(super) mod library {
     use std::fs;
     use std::path::PathBuf;
@@ -29,7 +29,7 @@ pub(super) mod library {
 
     pub(in crate::cluster) fn compiled(name: &str, code: &str) -> PathBuf {
         let folder = folder();
-        fs::create_dir_all(&folder).expect("make a folder for the library");
+        fs::create_dir_all(&folder).expect("create a directory for the library");
         let source = folder.join(format!("{name}.c"));
         let library = source.with_extension("so");
         fs::write(folder.join("watched.h"), HEADER).expect("write the header");
@@ -37,33 +37,33 @@ pub(super) mod library {
         let mut compiler = Command::new("cc");
         compiler.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library).arg(&source);
         let status = compiler.args(["-ldl", "-lpthread"]).status();
-        assert!(status.expect("cc is there").success(), "{name}.c compiles");
+        assert!(status.expect("cc is installed").success(), "{name}.c compiles");
         library
     }
 
-    /// Removes what was compiled.
+    /// Removes the compiled libraries.
     pub(super) fn forget() {
         let _ = fs::remove_dir_all(folder());
     }
 
-    /// Where they are.
+    /// Returns the directory of the compiled libraries.
     pub(super) fn folder() -> PathBuf {
         std::env::temp_dir().join(format!("serverv2-chaos-{}", std::process::id()))
     }
 }
 
-/// Whether such disks can be made here.
+/// Whether a C compiler is available for simulated disks.
 pub(crate) fn is_possible() -> bool {
     let asked = Command::new("cc").arg("--version").stdout(Stdio::null()).status();
     asked.is_ok_and(|status| status.success())
 }
 
-/// To be called when no server runs any more.
+/// Removes the compiled libraries. Call it only after all servers have exited.
 pub(crate) fn forget_libraries() {
     library::forget();
 }
 
-/// Removes all that is in a folder.
+/// Removes the contents of a directory.
 pub(super) fn empty(folder: &Path) -> std::io::Result<()> {
     for item in std::fs::read_dir(folder)? {
         let path = item?.path();
@@ -72,7 +72,7 @@ pub(super) fn empty(folder: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Where the libraries are that were compiled.
+/// Returns the directory of the compiled libraries.
 pub(crate) fn libraries() -> PathBuf {
     library::folder()
 }
@@ -88,26 +88,26 @@ impl Disk {
         Self { faulty: FaultyDisk::new(), mortal: PowerCut::new() }
     }
 
-    /// What the server must find in its environment; a name may come twice.
+    /// Returns the environment variables that the server needs. A name may appear twice.
     pub(crate) fn env(&self, folder: &Path) -> Vec<(&'static str, PathBuf)> {
-        // The faults come first: what failed does not reach the disk.
+        // Load the fault library first, so that a failed write does not reach the disk.
         self.faulty.env(folder).into_iter().chain(self.mortal.env(folder)).collect()
     }
 
-    /// Changes it for calls that begin from now on.
+    /// Sets the disk's condition for subsequent calls.
     pub(crate) fn becomes(&self, condition: Condition) {
         self.faulty.becomes(condition);
     }
 
-    /// Makes a power cut of a death: what was not synced is gone. Gives how many names and files are not what
-    /// they were.
+    /// Simulates a power cut after the process has died, by discarding unsynced writes. Returns the number of directory
+    /// entries and files that changed.
     pub(crate) fn roll_back(&self, folder: &Path) -> usize {
         self.mortal.roll_back(folder)
     }
 
-    /// The folder was wiped: there is nothing to roll back to.
+    /// Discards the synced image after the directory was wiped.
     pub(crate) fn forget(&self, folder: &Path) -> Result<(), Broken> {
-        empty(&self.image(folder)).doing("forget what a disk had")
+        empty(&self.image(folder)).doing("clear a disk's synced image")
     }
 
     fn image(&self, folder: &Path) -> PathBuf {
@@ -117,19 +117,19 @@ impl Disk {
             .map_or_else(PathBuf::new, |it| it.1)
     }
 
-    /// Whether the process has written what a power cut would take back.
+    /// Whether the process has writes that a power cut would discard.
     pub(crate) fn has_unsynced(&self, folder: &Path) -> bool {
         torn::unsynced(&self.image(folder), folder).is_ok_and(|writes| !writes.is_empty())
     }
 
-    /// A power cut, but one write that was not synced is torn: its beginning is on the disk. Gives what was torn, or
-    /// nothing if there was no such write.
+    /// Simulates a power cut that tears one unsynced write, leaving only its prefix on disk. Returns a description of
+    /// the torn write, or `None` if there was no suitable write.
     pub(crate) fn tear(
         &self,
         folder: &Path,
         rng: &mut ChaCha8Rng,
     ) -> Result<Option<String>, Broken> {
-        let written = torn::unsynced(&self.image(folder), folder).doing("read what was written")?;
+        let written = torn::unsynced(&self.image(folder), folder).doing("read the unsynced writes")?;
         self.roll_back(folder);
         torn::tear(folder, &written, rng).doing("tear a write")
     }

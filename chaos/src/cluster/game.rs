@@ -1,4 +1,4 @@
-//! Games by rules of their own: the project's examples, which nodes load as packs.
+//! Games with scripted rules: the project's examples, which nodes load as packs.
 
 use std::fs;
 use std::path::Path;
@@ -11,21 +11,21 @@ use crate::broken::{Broken, Doing as _};
 use crate::client::{PACKAGES, are_installed};
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples");
-/// Makes a pack of an example whose rules are made of packages.
+/// Script that bundles an example whose rules depend on npm packages.
 const BUNDLE: &str =
     "import { bundle } from './rules/bundles.mjs'; await bundle(...process.argv.slice(1))";
 
-/// One of them.
+/// An example game.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Game {
     /// Two captains bid for ships.
     Harbour,
-    /// The simulator of Pokémon Showdown, which comes from npm.
+    /// The Pokémon Showdown simulator from npm.
     Showdown,
 }
 
 impl Game {
-    /// The name of its folder, and the id of its pack.
+    /// Returns the game's directory name, which is also its pack id.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Harbour => "harbour",
@@ -33,7 +33,7 @@ impl Game {
         }
     }
 
-    /// Whether its rules are here, or can be made.
+    /// Whether the game's rules are present or can be built.
     pub(crate) fn is_installed(self) -> bool {
         match self {
             Self::Harbour => true,
@@ -41,14 +41,14 @@ impl Game {
         }
     }
 
-    /// Makes a pack of it in a new folder.
+    /// Builds the game's pack in a new directory.
     fn pack(self, folder: &Path) -> Result<(), Broken> {
         if self == Self::Showdown {
             let mut node = Command::new("node");
             node.args(["--input-type=module", "--eval", BUNDLE, self.name()]).arg(folder);
             return run(node.current_dir(PACKAGES), "").map(drop);
         }
-        let doing = format!("make a pack of {}", self.name());
+        let doing = format!("build the {} pack", self.name());
         fs::create_dir_all(folder).doing(&doing)?;
         for file in ["pack.json", "rules.js", "rules.js.map"] {
             let from = Path::new(EXAMPLES).join(self.name()).join(file);
@@ -58,9 +58,9 @@ impl Game {
     }
 }
 
-/// Makes packs of these games in this folder. A new cluster plays the first one.
+/// Builds the games' packs in the given directory. A new cluster activates the first one.
 pub(super) fn pack(games: &[Game], folder: &Path) -> Result<(), Broken> {
-    // Nodes take them in the order of their folders' names.
+    // Nodes load packs in the order of their directory names.
     let named = (1..).zip(games).map(|(number, game)| (format!("{number}-{}", game.name()), game));
     named.into_iter().try_for_each(|(name, game)| game.pack(&folder.join(name)))
 }
@@ -71,14 +71,14 @@ mod tests {
 
     #[test]
     fn packs_stand_in_the_order_of_the_games() {
-        let folder = tempfile::tempdir().expect("a folder");
-        pack(&[Game::Harbour, Game::Harbour], folder.path()).expect("its rules are here");
+        let folder = tempfile::tempdir().expect("create a directory");
+        pack(&[Game::Harbour, Game::Harbour], folder.path()).expect("the example's rules exist");
         for name in ["1-harbour", "2-harbour"] {
             let manifest = fs::read_to_string(folder.path().join(name).join("pack.json"));
             let manifest: serde_json::Value =
-                serde_json::from_str(&manifest.expect("it is there")).expect("JSON");
-            assert_eq!(manifest["id"], "harbour", "operators call it so");
-            let rules = manifest["rules"].as_str().expect("it names its rules");
+                serde_json::from_str(&manifest.expect("the manifest exists")).expect("JSON");
+            assert_eq!(manifest["id"], "harbour", "operators refer to the pack by this id");
+            let rules = manifest["rules"].as_str().expect("the manifest names its rules");
             assert!(folder.path().join(name).join(rules).is_file());
         }
     }

@@ -1,5 +1,4 @@
-//! Where a process of the cluster runs: on this machine like any other, in a network namespace of its own, or in a
-//! container.
+//! Execution environment of a cluster process: directly on this host, in its own network namespace, or in a container.
 
 use std::io::Write as _;
 use std::net::{IpAddr, Ipv4Addr};
@@ -11,13 +10,13 @@ use super::containers::Container;
 use super::disk::library;
 use crate::broken::{Broken, Doing as _};
 
-/// Makes a process's connections come from an address of its own.
+/// Preloaded library that gives a process's connections a fixed source address.
 const SOURCE: &str = include_str!("../../../tests/faults/source.c");
 
-/// Where the tools of a network are, which ordinary users seldom have in their path.
+/// Directories of the networking tools, which are often not in an ordinary user's `PATH`.
 const TOOLS: &str = "/usr/local/sbin:/usr/sbin:/sbin";
 
-/// One such place.
+/// The environment in which a process runs.
 #[derive(Clone, Debug)]
 pub(crate) struct Host {
     pub(crate) address: IpAddr,
@@ -26,20 +25,20 @@ pub(crate) struct Host {
 
 #[derive(Clone, Debug)]
 enum Kind {
-    /// This one, where each process may be known by an address that it calls from.
+    /// Directly on this host, optionally with a source address that identifies the process.
     Machine(Option<Ipv4Addr>),
-    /// A namespace, as a file that can be entered.
+    /// In a network namespace, given as a file that `nsenter` accepts.
     Namespace(PathBuf),
     Container(Container),
 }
 
 impl Host {
-    /// Nothing special.
+    /// Runs directly on this host.
     pub(crate) fn this_machine() -> Self {
         Self { address: Ipv4Addr::LOCALHOST.into(), kind: Kind::Machine(None) }
     }
 
-    /// This machine, but what runs there calls others from this address. It takes a C compiler.
+    /// Runs on this host, with outgoing connections from the given address. Requires a C compiler.
     pub(crate) fn calling_from(source: Ipv4Addr) -> Self {
         Self { kind: Kind::Machine(Some(source)), ..Self::this_machine() }
     }
@@ -52,7 +51,7 @@ impl Host {
         Self { address: container.address.into(), kind: Kind::Container(container.clone()) }
     }
 
-    /// The container that it is, if it is one.
+    /// Returns the container, if the process runs in one.
     pub(crate) fn as_container(&self) -> Option<&Container> {
         match &self.kind {
             Kind::Container(container) => Some(container),
@@ -60,7 +59,7 @@ impl Host {
         }
     }
 
-    /// What a process there must find in its environment; a name may be somebody else's, too.
+    /// Returns the environment variables that the process needs. Other components may set the same names.
     pub(crate) fn env(&self) -> Vec<(&'static str, PathBuf)> {
         static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
         let Kind::Machine(Some(source)) = self.kind else { return Vec::new() };
@@ -68,11 +67,11 @@ impl Host {
         vec![("LD_PRELOAD", library.clone()), ("SOURCE_ADDRESS", source.to_string().into())]
     }
 
-    /// The same command, run there. Streams and the process group are to be set afterwards.
+    /// Wraps a command so that it runs in this environment. Set its streams and process group afterwards.
     ///
-    /// Whoever enters the namespace becomes the command: its process has the id that was started. It gets the
-    /// command's variables only then, since libraries that are preloaded are meant for no other program. A
-    /// container knows its command already.
+    /// `nsenter` execs the command, so the pid stays the same. The command's variables are set only inside the
+    /// namespace, so that its preloaded libraries do not affect other programs. A container ignores the command and
+    /// runs its own.
     pub(crate) fn inside(&self, command: Command) -> Command {
         let namespace = match &self.kind {
             Kind::Machine(_) => return command,
@@ -100,26 +99,26 @@ impl Host {
     }
 }
 
-/// A tool of the network, wherever it is.
+/// Returns a command for a networking tool, with the extended search path.
 pub(crate) fn tool(name: &str) -> Command {
     let mut command = Command::new(name);
     command.env("PATH", path());
     command
 }
 
-/// Where programs are looked for.
+/// Returns `PATH` extended with the directories of the networking tools.
 pub(crate) fn path() -> String {
     let own = std::env::var("PATH").unwrap_or_default();
     if own.is_empty() { TOOLS.to_owned() } else { format!("{own}:{TOOLS}") }
 }
 
-/// Runs a tool to its end with this input, and gives what it wrote.
+/// Runs a command to completion with the given stdin, and returns its stdout.
 pub(crate) fn run(command: &mut Command, input: &str) -> Result<String, Broken> {
     let doing = format!("run {command:?}");
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().doing(&doing)?;
     if let Some(mut stdin) = child.stdin.take() {
-        // Who does not read it says why in what follows.
+        // If the command does not read its input, its exit status and stderr explain why.
         let _ = stdin.write_all(input.as_bytes());
     }
     let output = child.wait_with_output().doing(&doing)?;
@@ -143,7 +142,7 @@ mod tests {
         let words: Vec<_> = inside.get_args().map(|word| word.to_string_lossy()).collect();
         let wanted = ["--net=/proc/1/fd/7", "--", "env", "LD_PRELOAD=a.so", "/bin/server", "run"];
         assert_eq!(words, wanted);
-        assert!(inside.get_envs().all(|(name, _)| name == "PATH"), "nothing is preloaded into it");
+        assert!(inside.get_envs().all(|(name, _)| name == "PATH"), "nothing is preloaded into nsenter");
         assert_eq!(inside.get_current_dir(), Some("/tmp".as_ref()));
     }
 }

@@ -1,8 +1,8 @@
-//! The ways between nodes, and from nodes to Redis. Each direction of each pair can be cut, delayed, narrowed or
-//! made to lose by itself; how that is done differs.
+//! Network links between nodes, and from nodes to Redis. Each direction of each pair can independently be blocked,
+//! delayed, throttled or made lossy.
 //!
-//! Over *proxies* bytes wait that can't go on. On *wires* packets are dropped, and whoever sent them finds out as
-//! on any other network: by waiting, and by sending them again.
+//! With TCP *proxies*, blocked bytes are buffered. With *virtual interfaces*, packets are dropped, and the sender times
+//! out and retransmits as on a real network.
 
 pub(crate) mod proxies;
 pub(crate) mod wires;
@@ -18,10 +18,10 @@ use super::host::Host;
 use crate::broken::Broken;
 use crate::cluster::Mode;
 
-/// Who is at an end of a way.
+/// An endpoint of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum End {
-    /// The node at this place.
+    /// The node at this index.
     Node(usize),
     Redis,
 }
@@ -35,36 +35,36 @@ impl fmt::Display for End {
     }
 }
 
-/// In which direction bytes go.
+/// A directed link between two endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Way {
     pub(crate) from: End,
     pub(crate) to: End,
 }
 
-/// What happens to bytes on a way.
+/// Faults applied to a link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Condition {
-    /// They wait, or are lost.
+    /// Whether traffic is blocked: buffered by proxies, or dropped.
     pub(crate) cut: bool,
-    /// They come so much later, and up to `jitter` more.
+    /// Added latency, plus a random amount of up to `jitter`.
     pub(crate) delay: Duration,
     pub(crate) jitter: Duration,
-    /// No more than so many in a second.
+    /// Bandwidth limit.
     pub(crate) bytes_per_second: Option<u64>,
-    /// So many packets of a hundred are lost. Proxies have no packets and lose nothing.
+    /// Packet loss in percent. Ignored by proxies, which do not see packets.
     pub(crate) loss_percent: u8,
 }
 
-/// What ways are made of.
+/// Network backend that implements the links.
 pub(crate) trait Fabric: Send + Sync {
     fn host(&self, end: End) -> Host;
     fn address(&self, from: End, to: End) -> Result<String, Broken>;
-    /// Where all nodes reach an end, whoever they are.
+    /// Returns the address at which every node can reach an endpoint.
     fn shared_address(&self, to: End) -> Result<String, Broken> {
         self.address(to, to)
     }
-    /// Whether it is known who calls at a shared address.
+    /// Whether the source node of a connection to a shared address can be identified.
     fn knows_callers(&self) -> bool {
         true
     }
@@ -75,73 +75,74 @@ pub(crate) trait Fabric: Send + Sync {
     fn hindered(&self, ways: &[Way]) -> u64;
 }
 
-/// All ways of a cluster. Dropped, they are gone.
+/// All links of a cluster. Dropping this removes them.
 pub(crate) struct Links {
     fabric: Box<dyn Fabric>,
 }
 
 impl Links {
-    /// Ways between all nodes, and from each to Redis; `targets` says at which port each end listens.
+    /// Creates links between all nodes, and from each node to Redis. `targets` gives each endpoint's port.
     pub(crate) fn between(mode: Mode, targets: &[(End, u16)]) -> Result<Self, Broken> {
         Ok(match mode {
             Mode::Proxy => Self { fabric: Box::new(Proxies::between(targets)?) },
             Mode::Netns => Self { fabric: Box::new(Wires::between(targets)?) },
-            Mode::Compose => return Err(Broken::new("make ways", "containers bring their own")),
+            Mode::Compose => return Err(Broken::new("create links", "containers use their own network")),
         })
     }
 
-    /// Ways that are there already.
+    /// Wraps an existing network backend.
     pub(super) fn of(fabric: impl Fabric + 'static) -> Self {
         Self { fabric: Box::new(fabric) }
     }
 
-    /// Where an end's process has to run.
+    /// Returns the environment in which an endpoint's process must run.
     pub(crate) fn host(&self, end: End) -> Host {
         self.fabric.host(end)
     }
 
-    /// Where one end reaches another.
+    /// Returns the address at which one endpoint reaches another.
     pub(crate) fn address(&self, from: End, to: End) -> Result<String, Broken> {
         self.fabric.address(from, to)
     }
 
-    /// Where all nodes reach an end: what stands in the membership for all of them.
+    /// Returns the address at which every node can reach an endpoint, for use in the membership.
     pub(crate) fn shared_address(&self, to: End) -> Result<String, Broken> {
         self.fabric.shared_address(to)
     }
 
-    /// Whether faults between two nodes reach connections to a shared address, too.
+    /// Whether link faults also affect connections to a shared address.
     pub(crate) fn knows_callers(&self) -> bool {
         self.fabric.knows_callers()
     }
 
-    /// Changes the conditions on these ways.
+    /// Applies a condition to the given links.
     pub(crate) fn set(&self, ways: impl IntoIterator<Item = Way>, condition: Condition) {
         self.fabric.set(&ways.into_iter().collect::<Vec<_>>(), condition);
     }
 
-    /// Nothing stands between these ends any more.
+    /// Removes all faults from the given links.
     pub(crate) fn heal(&self, ways: impl IntoIterator<Item = Way>) {
         self.fabric.heal(&ways.into_iter().collect::<Vec<_>>());
     }
 
-    /// Everybody reaches everybody. Says so if any change could not be made: then nobody knows what was broken.
+    /// Removes all link faults. Returns an error if any earlier change failed, because it is then unknown which faults
+    /// were injected.
     pub(crate) fn heal_all(&self) -> Result<(), Broken> {
         self.fabric.heal_all()
     }
 
-    /// A dead process's port refuses; a living one's does not.
+    /// Sets whether an endpoint's port refuses connections, as a dead process's port does.
     pub(crate) fn shut(&self, end: End, is_dead: bool) {
         self.fabric.shut(end, is_dead);
     }
 
-    /// How much was held, delayed, slowed or lost on these ways since the beginning: bytes or packets.
+    /// Returns the total bytes or packets that were blocked, delayed, throttled or dropped on the given links.
     pub(crate) fn hindered(&self, ways: &[Way]) -> u64 {
         self.fabric.hindered(ways)
     }
 }
 
-/// Both directions between these ends.
+/// Returns the links in both directions between two endpoints.
 pub(crate) fn both(a: End, b: End) -> [Way; 2] {
     [Way { from: a, to: b }, Way { from: b, to: a }]
 }

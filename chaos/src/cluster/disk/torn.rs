@@ -1,7 +1,7 @@
-//! A write that a power cut tears: some of its first bytes are on the disk, what follows is as it was.
+//! Torn writes: a power cut leaves a prefix of a write on disk, and the rest of that range unchanged.
 //!
-//! The kernel writes pages in any order: either all that was written before into the same file is there as well,
-//! or none of it.
+//! The kernel writes pages in any order, so the earlier unsynced writes to the same file are either all kept or all
+//! lost.
 
 use std::fs::{self, File};
 use std::io;
@@ -11,21 +11,21 @@ use std::path::{Path, PathBuf};
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 
-/// Disks write whole sectors; what is above them may tear anywhere.
+/// Sector size. Disks write whole sectors, but the layers above them can tear at any byte.
 const SECTOR: u64 = 512;
-/// Bytes of a record in the order of writes: inode, offset, length.
+/// Size of a record in the write journal: inode, offset and length.
 const RECORD: usize = 24;
 
-/// A write that was not synced.
+/// An unsynced write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Write {
-    /// Below the folder.
+    /// Path relative to the data directory.
     file: PathBuf,
     at: u64,
     bytes: Vec<u8>,
 }
 
-/// What the dead process has written and not synced, in this order.
+/// Returns the dead process's unsynced writes, in order.
 pub(super) fn unsynced(image: &Path, folder: &Path) -> io::Result<Vec<Write>> {
     let order = fs::read(image.join("writes").join("order"))?;
     let mut pending: Vec<[u64; 3]> = Vec::new();
@@ -43,7 +43,7 @@ pub(super) fn unsynced(image: &Path, folder: &Path) -> io::Result<Vec<Write>> {
     files_below(folder, &mut files)?;
     let mut writes = Vec::new();
     for [inode, at, length] in pending {
-        // Who is not there any more has lost his name: nothing of it comes back.
+        // Skip files that have been unlinked: none of their data is restored.
         let Some((_, path)) = files.iter().find(|(of, _)| *of == inode) else { continue };
         let mut bytes = vec![0; usize::try_from(length).unwrap_or_default()];
         let read = File::open(path)?.read_at(&mut bytes, at)?;
@@ -66,7 +66,7 @@ fn files_below(folder: &Path, files: &mut Vec<(u64, PathBuf)>) -> io::Result<()>
     Ok(())
 }
 
-/// Puts the beginning of the last write that can be torn into a folder that was rolled back. Says what it was.
+/// Writes a prefix of the last tearable write into a directory that has been rolled back. Returns a description of it.
 pub(super) fn tear(
     folder: &Path,
     writes: &[Write],
@@ -84,13 +84,13 @@ pub(super) fn tear(
         }
         file.write_all_at(&write.bytes[..cut], write.at)?;
         let (name, at, whole) = (write.file.display(), write.at, write.bytes.len());
-        let told = format!("{cut} of {whole} bytes at {at} of {name}, behind {former} writes");
+        let told = format!("{cut} of {whole} bytes at {at} of {name}, after {former} earlier writes");
         return Ok(Some(told));
     }
     Ok(None)
 }
 
-/// How many bytes survive: some that change something, and not all of those.
+/// Chooses how many bytes survive, so that some but not all of the changed bytes are kept.
 fn place_to_cut(folder: &Path, write: &Write, rng: &mut ChaCha8Rng) -> io::Result<Option<usize>> {
     let Ok(file) = File::open(folder.join(&write.file)) else { return Ok(None) };
     let mut before = vec![0; write.bytes.len()];
@@ -113,24 +113,24 @@ mod tests {
 
     const BEFORE: [u8; 10] = [1; 10];
 
-    /// A folder with one file, and that file.
+    /// Creates a directory with one file, and returns both.
     fn folder() -> (tempfile::TempDir, PathBuf) {
-        let folder = tempfile::tempdir().expect("a folder");
+        let folder = tempfile::tempdir().expect("create a directory");
         let file = folder.path().join("db");
-        fs::write(&file, BEFORE).expect("a file");
+        fs::write(&file, BEFORE).expect("write a file");
         (folder, file)
     }
 
     #[test]
     fn only_what_was_not_synced_can_be_torn() {
         let ((image, _), (folder, file)) = (folder(), folder());
-        let inode = fs::metadata(&file).expect("it is there").ino();
+        let inode = fs::metadata(&file).expect("the file exists").ino();
         let order = [[inode, 0, 4], [inode, 0, 0], [inode, 4, 2], [inode + 1, 0, 9], [inode, 6, 9]];
         let order: Vec<u8> =
             order.into_iter().flatten().flat_map(|it: u64| it.to_ne_bytes()).collect();
-        fs::create_dir(image.path().join("writes")).expect("a folder");
-        fs::write(image.path().join("writes").join("order"), order).expect("a file");
-        let writes = unsynced(image.path(), folder.path()).expect("it can be read");
+        fs::create_dir(image.path().join("writes")).expect("create a directory");
+        fs::write(image.path().join("writes").join("order"), order).expect("write a file");
+        let writes = unsynced(image.path(), folder.path()).expect("read the unsynced writes");
         let told: Vec<_> = writes.iter().map(|it| (it.at, it.bytes.len())).collect();
         assert_eq!(told, [(4, 2), (6, 4)]);
     }
@@ -142,13 +142,13 @@ mod tests {
             let write = |at, bytes: &[u8]| Write { file: "db".into(), at, bytes: bytes.to_vec() };
             let writes = [write(0, &[2]), write(8, &[1, 3, 3, 3]), write(4, &[1; 4])];
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            let told = tear(folder.path(), &writes, &mut rng).expect("it can be written");
+            let told = tear(folder.path(), &writes, &mut rng).expect("tear a write");
             assert!(
                 told.is_some_and(|told| told.contains("of 4 bytes at 8")),
-                "the last changes nothing"
+                "the last write changes nothing"
             );
-            let after = fs::read(path).expect("it is there");
-            assert_eq!(after[1..9], [1; 8], "what was written before is whole or not there");
+            let after = fs::read(path).expect("the file exists");
+            assert_eq!(after[1..9], [1; 8], "an earlier write is either complete or absent");
             assert!(after.len() > 9 && after.len() < 12 && after[9..].iter().all(|it| *it == 3));
         }
     }

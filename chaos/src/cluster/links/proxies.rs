@@ -1,8 +1,8 @@
-//! Ways that are TCP proxies, one for each pair. No rights are needed, and nothing ever is lost.
+//! Links implemented as one TCP proxy per pair. They need no privileges and never lose data.
 //!
-//! What is sent over a way that is cut waits, as on a network that loses packets: nobody is told, no
-//! connection breaks, and once the way is healed it arrives. A dead process's port refuses, as it would
-//! without the proxy: whoever kills a process shuts its door first.
+//! Data sent over a blocked link is held, as on a network that drops packets: no error is reported, the connection
+//! stays open, and the data arrives once the link is healed. A dead process's port refuses connections, as it would
+//! without the proxy, because the proxy's listener is closed before the process is killed.
 
 mod carrying;
 
@@ -23,41 +23,41 @@ use crate::cluster::disk;
 use crate::cluster::host::Host;
 use crate::cluster::ports::Port;
 
-/// Pause before a port that could not be had is tried again.
+/// Delay before retrying a failed bind.
 const BIND_AGAIN: Duration = Duration::from_millis(20);
 
-/// Nodes call from these addresses, each with the number of its place at the end.
+/// Base of the nodes' source addresses. The last octet is the node's index.
 const SOURCES: Ipv4Addr = Ipv4Addr::new(127, 0, 77, 0);
 
-/// What stands between the ends now.
+/// The faults currently in effect.
 #[derive(Default)]
 struct Weather {
     conditions: BTreeMap<Way, Condition>,
-    /// Ends whose process is dead.
+    /// Endpoints whose process is dead.
     shut: BTreeSet<End>,
 }
 
-/// Shared by all proxies.
+/// State shared by all proxies.
 #[derive(Default)]
 struct Net {
     weather: watch::Sender<Weather>,
-    /// Bytes that something was done to, by way.
+    /// Bytes affected by faults, per link.
     hindered: Mutex<BTreeMap<Way, u64>>,
 }
 
-/// All ways of a cluster. Dropped, they are gone.
+/// The proxies of a cluster. Dropping this stops them.
 pub(crate) struct Proxies {
     net: Arc<Net>,
     entrances: BTreeMap<(End, End), Port>,
-    /// Where anybody reaches an end; who it is, the address says that the call comes from.
+    /// Per endpoint, a port shared by all nodes. The source address identifies the connecting node.
     shared: BTreeMap<End, Port>,
-    /// Whether calls come from the callers' own addresses.
+    /// Whether nodes connect from their own source addresses.
     told_apart: bool,
     _proxies: JoinSet<()>,
 }
 
 impl Proxies {
-    /// Ways between all nodes, and from each to Redis; `targets` says where each end really listens.
+    /// Creates proxies between all nodes, and from each node to Redis. `targets` gives each endpoint's real port.
     pub(crate) fn between(targets: &[(End, u16)]) -> Result<Self, Broken> {
         let net = Arc::<Net>::default();
         let (mut entrances, mut shared) = (BTreeMap::new(), BTreeMap::new());
@@ -91,13 +91,13 @@ impl Fabric for Proxies {
 
     fn address(&self, from: End, to: End) -> Result<String, Broken> {
         let port = self.entrances.get(&(from, to));
-        let port = port.ok_or_else(|| Broken::new("find a way", format!("{from} to {to}")))?;
+        let port = port.ok_or_else(|| Broken::new("find a link", format!("{from} to {to}")))?;
         Ok(port.address())
     }
 
     fn shared_address(&self, to: End) -> Result<String, Broken> {
         let port = self.shared.get(&to);
-        let port = port.ok_or_else(|| Broken::new("find a way", format!("to {to}")))?;
+        let port = port.ok_or_else(|| Broken::new("find a link", format!("to {to}")))?;
         Ok(port.address())
     }
 
@@ -136,26 +136,26 @@ impl Fabric for Proxies {
     }
 }
 
-/// The address that an end calls from. Redis calls nobody.
+/// Returns an endpoint's source address. Redis has none, because it opens no connections.
 fn source(end: End) -> Option<Ipv4Addr> {
     let End::Node(at) = end else { return None };
     let [a, b, c, _] = SOURCES.octets();
     Some(Ipv4Addr::new(a, b, c, u8::try_from(at).ok()?))
 }
 
-/// Who calls from this address, if it is a node.
+/// Returns the node that has this source address, if any.
 fn caller_at(address: IpAddr) -> Option<End> {
     let IpAddr::V4(address) = address else { return None };
     let end = End::Node(address.octets()[3].into());
     (source(end) == Some(address)).then_some(end)
 }
 
-/// Carries what comes to this entrance; whoever it is, where that is not given.
+/// Proxies connections on one port. If `from` is `None`, the source address identifies the client.
 async fn proxy(entrance: u16, target: u16, from: Option<End>, to: End, net: Arc<Net>) {
     let mut weather = net.weather.subscribe();
     let mut carried = JoinSet::new();
     loop {
-        // Whoever could change the weather lives longer than the proxies.
+        // The sender outlives the proxies.
         let open = weather.wait_for(|weather| !weather.shut.contains(&to)).await.is_ok();
         let listener = TcpListener::bind(("127.0.0.1", entrance)).await;
         let (true, Ok(listener)) = (open, listener) else {
@@ -170,10 +170,10 @@ async fn proxy(entrance: u16, target: u16, from: Option<End>, to: End, net: Arc<
             while carried.try_join_next().is_some() {}
             let Ok((caller, address)) = accepted else { continue };
             let net = net.clone();
-            // Nothing is between an end and itself, which stands for whoever is not known.
+            // An unidentified client uses the endpoint's link to itself, which never has faults.
             let way = Way { from: from.or_else(|| caller_at(address.ip())).unwrap_or(to), to };
             carried.spawn(async move {
-                // A connection that breaks is what it would be without the proxy.
+                // Ignore errors: the connection just breaks, as it would without the proxy.
                 let _ = meet(caller, target, way, &net).await;
             });
         }
@@ -191,7 +191,7 @@ impl Net {
         self.weather.borrow().conditions.get(&way).copied().unwrap_or_default()
     }
 
-    /// Waits as long as this way is cut.
+    /// Waits while the link is blocked.
     async fn pass(&self, way: Way, bytes: usize) {
         if self.condition(way).cut {
             self.note(way, bytes.max(1));
@@ -220,7 +220,7 @@ mod tests {
     const A: End = End::Node(0);
     const B: End = End::Node(1);
 
-    /// Two ends, of which the second one sends back what it gets.
+    /// Sets up two endpoints, the second of which is an echo server.
     async fn echo() -> (Proxies, TcpStream, Port) {
         let (ours, theirs) = (Port::take().expect("a port"), Port::take().expect("a port"));
         let listener = listen(&theirs).await;
@@ -233,12 +233,12 @@ mod tests {
             }
         });
         let links = Proxies::between(&[(A, ours.number), (B, theirs.number)]).expect("ways");
-        let address = links.address(A, B).expect("there is a way");
+        let address = links.address(A, B).expect("the link exists");
         let stream = dial(&address).await;
         (links, stream, theirs)
     }
 
-    /// The port is ours, but a process that is being started may for a moment hold what looked whether it is free.
+    /// Binds a reserved port, with retries: a process being spawned can briefly hold the socket that probed the port.
     async fn listen(port: &Port) -> TcpListener {
         let listening = async {
             loop {
@@ -248,7 +248,7 @@ mod tests {
                 }
             }
         };
-        tokio::time::timeout(SOON, listening).await.expect("it is ours")
+        tokio::time::timeout(SOON, listening).await.expect("the port is reserved")
     }
 
     async fn dial(address: &str) -> TcpStream {
@@ -260,7 +260,7 @@ mod tests {
                 }
             }
         };
-        tokio::time::timeout(SOON, dialling).await.expect("it listens soon")
+        tokio::time::timeout(SOON, dialling).await.expect("the proxy listens in time")
     }
 
     async fn comes_back(stream: &mut TcpStream, within: Duration) -> bool {
@@ -272,12 +272,12 @@ mod tests {
     async fn what_is_sent_over_a_cut_way_waits_and_arrives_when_it_is_healed() {
         let (links, mut stream, _port) = echo().await;
         stream.write_all(b"1").await.expect("sent");
-        assert!(comes_back(&mut stream, SOON).await, "nothing is in the way");
+        assert!(comes_back(&mut stream, SOON).await, "the link is healthy");
         for way in both(A, B) {
             links.set(&[way], Condition { cut: true, ..Condition::default() });
-            stream.write_all(b"2").await.expect("nobody is told");
+            stream.write_all(b"2").await.expect("the write succeeds on a blocked link");
             assert!(!comes_back(&mut stream, Duration::from_millis(150)).await, "{way:?}");
-            assert!(links.hindered(&[way]) > 0, "it is known that something had to wait");
+            assert!(links.hindered(&[way]) > 0, "the held bytes are counted");
             links.heal(&[way]);
             assert!(comes_back(&mut stream, SOON).await, "{way:?}");
         }
@@ -304,17 +304,17 @@ mod tests {
     async fn who_calls_at_a_shared_address_is_known_by_the_address_that_the_call_comes_from() {
         let (links, _stream, _port) = echo().await;
         links.set(&[Way { from: A, to: B }], Condition { cut: true, ..Condition::default() });
-        let shared = links.shared_address(B).expect("there is one").parse().expect("an address");
+        let shared = links.shared_address(B).expect("the shared address exists").parse().expect("an address");
         let call = async |from: Ipv4Addr| {
             let socket = TcpSocket::new_v4().expect("a socket");
-            socket.bind((from, 0).into()).expect("all of 127.0.0.0/8 is there");
-            let mut stream = socket.connect(shared).await.expect("it listens");
+            socket.bind((from, 0).into()).expect("all of 127.0.0.0/8 is local");
+            let mut stream = socket.connect(shared).await.expect("the proxy listens");
             stream.write_all(b"1").await.expect("sent");
             stream
         };
-        let mut from_a = call(source(A).expect("nodes call")).await;
-        assert!(comes_back(&mut call(Ipv4Addr::LOCALHOST).await, SOON).await, "from somebody else");
-        assert!(!comes_back(&mut from_a, Duration::from_millis(150)).await, "the way is cut");
+        let mut from_a = call(source(A).expect("nodes have a source address")).await;
+        assert!(comes_back(&mut call(Ipv4Addr::LOCALHOST).await, SOON).await, "other sources are unaffected");
+        assert!(!comes_back(&mut from_a, Duration::from_millis(150)).await, "the link is blocked");
         links.heal_all().expect("healed");
         assert!(comes_back(&mut from_a, SOON).await);
     }
@@ -322,14 +322,14 @@ mod tests {
     #[tokio::test]
     async fn the_port_of_a_dead_process_refuses_until_it_lives_again() {
         let (links, _stream, _port) = echo().await;
-        let address = links.address(A, B).expect("there is a way");
+        let address = links.address(A, B).expect("the link exists");
         links.shut(B, true);
         let refuses = async {
             while TcpStream::connect(&address).await.is_ok() {
                 tokio::time::sleep(BIND_AGAIN).await;
             }
         };
-        tokio::time::timeout(SOON, refuses).await.expect("it refuses soon");
+        tokio::time::timeout(SOON, refuses).await.expect("the port refuses connections in time");
         links.shut(B, false);
         let mut stream = dial(&address).await;
         stream.write_all(b"1").await.expect("sent");

@@ -1,9 +1,9 @@
-//! Ways that are wires: each end has a network namespace of its own, joined by a pair of virtual interfaces to a
-//! bridge in this program's namespace. What is to be hindered is dropped, queued or held by the kernel.
+//! Links implemented with virtual interfaces. Each endpoint has its own network namespace, connected by a veth pair to
+//! a bridge in this program's namespace. The kernel drops, queues or holds the affected packets.
 //!
-//! This program must have a network namespace of its own already (`cluster/mode.rs`), so nothing of the machine's is
-//! touched. No namespace has a name: each is held by a descriptor of this program and by what runs in it, and so
-//! all of them, with interfaces, rules and queues, are gone with this program, however it ends.
+//! This program must already run in its own network namespace (`cluster/mode.rs`), so the host's network is never
+//! touched. The namespaces are anonymous, held only by this program's file descriptors and by the processes in them.
+//! They are therefore removed with their interfaces, rules and queues however this program exits.
 
 mod late;
 mod laying;
@@ -23,7 +23,7 @@ use super::{Condition, End, Fabric, Way};
 use crate::broken::{Broken, Doing as _};
 use crate::cluster::host::{Host, run, tool};
 
-/// All ways of a cluster.
+/// The veth network of a cluster.
 pub(crate) struct Wires {
     spaces: BTreeMap<End, Space>,
     state: Mutex<State>,
@@ -34,21 +34,21 @@ struct State {
     conditions: BTreeMap<Way, Condition>,
     late: Late,
     narrow: Narrow,
-    /// The first change that could not be made.
+    /// The first change that failed.
     failed: Option<Broken>,
 }
 
 impl Wires {
-    /// Makes the namespaces and joins them. `targets` says at which port each end listens.
+    /// Creates and connects the namespaces. `targets` gives each endpoint's port.
     pub(crate) fn between(targets: &[(End, u16)]) -> Result<Self, Broken> {
         let spaces = laying::lay(targets)?;
         run(tool("nft").args(["-f", "-"]), &rules::table(&spaces))?;
         Ok(Self { spaces, state: Mutex::default() })
     }
 
-    /// Makes the network what the conditions say.
+    /// Updates the link conditions and applies them to the network.
     fn change(&self, change: impl FnOnce(&mut BTreeMap<Way, Condition>)) {
-        // Programs are started and waited for: other tasks go on elsewhere.
+        // This waits for subprocesses, so let other tasks move to another thread.
         tokio::task::block_in_place(|| {
             let mut state = self.state.lock();
             let state = &mut *state;
@@ -67,7 +67,7 @@ impl Wires {
 
     fn counted(&self, ways: &[Way]) -> Result<u64, Broken> {
         let counters = run(tool("nft").args(["-j", "list", "counters"]), "")?;
-        let dropped = rules::counted(&counters).doing("read the counters of nft")?;
+        let dropped = rules::counted(&counters).doing("read the nft counters")?;
         let mut state = self.state.lock();
         let State { narrow, .. } = &mut *state;
         let of = |way: &Way| {
@@ -85,7 +85,7 @@ impl Fabric for Wires {
 
     fn address(&self, _: End, to: End) -> Result<String, Broken> {
         let space = self.spaces.get(&to);
-        let space = space.ok_or_else(|| Broken::new("find a way", format!("to {to}")))?;
+        let space = space.ok_or_else(|| Broken::new("find a link", format!("to {to}")))?;
         Ok(format!("{}:{}", space.address, space.port))
     }
 
@@ -102,7 +102,7 @@ impl Fabric for Wires {
         self.state.lock().failed.take().map_or(Ok(()), Err)
     }
 
-    /// A dead process's host refuses by itself: its namespace stays.
+    /// Does nothing: the namespace outlives the process, so its kernel refuses connections.
     fn shut(&self, _: End, _: bool) {}
 
     fn hindered(&self, ways: &[Way]) -> u64 {
@@ -116,7 +116,7 @@ impl Fabric for Wires {
 }
 
 impl Drop for Wires {
-    /// In the namespace of this program another run may follow.
+    /// Cleans up, because another run may follow in this program's namespace.
     fn drop(&mut self) {
         laying::lift(&self.spaces);
         let _ = run(tool("nft").args(["-f", "-"]), &rules::no_table());

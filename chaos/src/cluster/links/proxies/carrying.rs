@@ -1,4 +1,4 @@
-//! Carries the bytes of one connection, in the conditions of the two ways it uses.
+//! Forwards the bytes of one connection, applying the conditions of the link in each direction.
 
 use std::io;
 use std::time::Duration;
@@ -14,13 +14,13 @@ use super::super::Way;
 use super::Net;
 
 const PIECE_BYTES: usize = 64 * 1024;
-/// Pieces under way in one direction; beyond that the sender has to wait, as with a full window.
+/// Maximum number of chunks in flight per direction. Beyond that the sender blocks, as with a full TCP window.
 const PIECES_MAX: usize = 64;
 
-/// Bytes and when they are due; none: the end of the stream.
+/// A chunk's delivery time and bytes. An empty chunk marks the end of the stream.
 type Piece = (Instant, Vec<u8>);
 
-/// Carries until either direction has ended.
+/// Forwards in both directions until either one ends.
 pub(super) async fn carry(
     caller: TcpStream,
     callee: TcpStream,
@@ -52,7 +52,7 @@ async fn read(
     let mut buffer = vec![0; PIECE_BYTES];
     let mut due = Instant::now();
     loop {
-        // A broken stream ends like another one: the news takes the same way as the bytes.
+        // Treat an error as the end of the stream, which is delayed like the data.
         let read = from.read(&mut buffer).await.unwrap_or_default();
         due = due.max(Instant::now() + lateness(way, net, read));
         if pieces.send((due, buffer[..read].to_vec())).await.is_err() || read == 0 {

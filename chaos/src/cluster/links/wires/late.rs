@@ -1,8 +1,8 @@
-//! Ways that take their time: the receiver's kernel hands each packet to a small process of this program, which lets it
-//! go on when it is due. In the sender's kernel it would be in the way: of a stream that is held there, two packets go
-//! at a time. `tc netem` would do the same, but many kernels come without it, and this works on those too.
+//! Link latency. The receiver's kernel queues each packet to a helper process (NFQUEUE), which releases it when it is
+//! due. Delaying on the sender's side would throttle the stream to two packets at a time. `tc netem` would also work,
+//! but many kernels lack it.
 //!
-//! Packets of a way keep their order, as on a long wire.
+//! Packets on a link stay in order.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io::{BufRead as _, BufReader, ErrorKind};
@@ -20,9 +20,9 @@ use crate::cluster::host::{Host, run, tool};
 use crate::cluster::links::{Condition, End, Way};
 use crate::cluster::process::Process;
 
-/// Pause between two looks at what has come and what is due.
+/// Polling interval for new and due packets.
 const LOOK_AGAIN: Duration = Duration::from_millis(1);
-/// How much longer a process stays than what it still holds.
+/// Extra time that a helper process keeps running after its last packet is due.
 const MARGIN: Duration = Duration::from_millis(200);
 
 impl Condition {
@@ -31,14 +31,14 @@ impl Condition {
     }
 }
 
-/// A way's process, and by how much it delays.
+/// A link's helper process, and the delay that it applies.
 struct Holding {
     delay: Duration,
     jitter: Duration,
     process: Process,
 }
 
-/// Ways that take their time now.
+/// The links that are currently delayed.
 #[derive(Default)]
 pub(super) struct Late {
     holding: BTreeMap<Way, Holding>,
@@ -62,7 +62,7 @@ impl Late {
         for way in over {
             let Some(holding) = self.holding.remove(&way) else { continue };
             rule("--delete", way, spaces)?;
-            // It still has what came before.
+            // Keep the process until it has released the packets that it still holds.
             std::thread::spawn(move || {
                 std::thread::sleep(holding.delay + holding.jitter + MARGIN);
                 drop(holding.process);
@@ -85,7 +85,7 @@ impl Late {
     }
 }
 
-/// Whether this kernel can hand out packets: to be asked in a namespace that is ours.
+/// Whether the kernel supports NFQUEUE. Call it only inside this program's own network namespace.
 pub(crate) fn is_possible() -> bool {
     let rule = |order| {
         let mut iptables = tool("iptables");
@@ -109,9 +109,9 @@ fn rule(order: &str, way: Way, spaces: &BTreeMap<End, Space>) -> Result<(), Brok
     run(&mut to.host().inside(iptables), "").map(drop)
 }
 
-/// Starts a way's process and waits until it takes packets.
+/// Starts a link's helper process and waits until it is ready for packets.
 fn hold(host: &Host, way: Way, delay: Duration, jitter: Duration) -> Result<Process, Broken> {
-    let doing = format!("delay what {} sends to {}", way.from, way.to);
+    let doing = format!("delay packets from {} to {}", way.from, way.to);
     let mut command = Command::new(program().doing(&doing)?);
     command
         .args(["hold-packets", "--queue", &number(way.from).to_string()])
@@ -124,16 +124,16 @@ fn hold(host: &Host, way: Way, delay: Duration, jitter: Duration) -> Result<Proc
     if let Some(out) = streams.out {
         BufReader::new(out).read_line(&mut said).doing(&doing)?;
     }
-    if said.trim() == READY { Ok(process) } else { Err(Broken::new(doing, "it did not start")) }
+    if said.trim() == READY { Ok(process) } else { Err(Broken::new(doing, "the helper process did not start")) }
 }
 
-/// This program.
+/// Returns the path of this executable.
 #[cfg(not(test))]
 fn program() -> std::io::Result<PathBuf> {
     std::env::current_exe()
 }
 
-/// The program that unit tests are of: they have no commands themselves.
+/// Returns the chaos binary from `CHAOS_BIN`, because the unit test binary has no subcommands.
 #[cfg(test)]
 fn program() -> std::io::Result<PathBuf> {
     std::env::var_os("CHAOS_BIN").map(PathBuf::from).ok_or_else(|| ErrorKind::NotFound.into())
@@ -141,7 +141,7 @@ fn program() -> std::io::Result<PathBuf> {
 
 const READY: &str = "ready";
 
-/// What such a process is told.
+/// Arguments of the helper process that delays packets.
 #[derive(Args)]
 pub(crate) struct HoldArgs {
     #[arg(long)]
@@ -152,12 +152,12 @@ pub(crate) struct HoldArgs {
     jitter_ms: u64,
 }
 
-/// Lets each packet of a queue go on when it is due. Ends when it is killed.
+/// Releases each packet of an NFQUEUE when it is due. Runs until it is killed.
 pub(crate) fn hold_packets(args: &HoldArgs) -> Result<(), Broken> {
     let doing = "hold packets";
     let mut queue = Queue::open().doing(doing)?;
     queue.bind(args.queue).doing(doing)?;
-    // Of the packets themselves nothing is needed.
+    // Packet contents are not needed.
     queue.set_copy_range(args.queue, 0).doing(doing)?;
     queue.set_nonblocking(true);
     println!("{READY}");
@@ -169,7 +169,7 @@ pub(crate) fn hold_packets(args: &HoldArgs) -> Result<(), Broken> {
             Ok(mut packet) => {
                 packet.set_verdict(Verdict::Accept);
                 let due = Instant::now() + delay + jitter.mul_f64(rand::rng().random());
-                // Nobody overtakes.
+                // Preserve the packet order.
                 last = last.max(due);
                 held.push_back((last, packet));
                 continue;

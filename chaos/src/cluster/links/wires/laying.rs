@@ -1,4 +1,4 @@
-//! Namespaces, and the wires from each to the bridge.
+//! Creates the network namespaces and the veth pair from each to the bridge.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -13,12 +13,13 @@ use crate::cluster::host::{Host, run, tool};
 use crate::cluster::links::End;
 
 const BRIDGE: &str = "br0";
-/// What this program has on the bridge. Nobody outside sees these addresses.
+/// This program's address on the bridge. It is not visible outside.
 const OWN_ADDRESS: &str = "10.77.0.254";
-/// Who Redis is among the addresses; nodes are their numbers.
+/// Last octet of Redis's address. Nodes use their own numbers.
 const REDIS_NUMBER: u8 = 9;
-/// In the new namespace: its end of the wire, the other one for whoever started this. Packets have the size that they
-/// have on a real wire, so that each is lost by itself. It waits until somebody else holds the namespace.
+/// Script that runs in a new namespace. It creates the veth pair, with the other end in the parent's namespace, and
+/// waits until the parent holds the namespace open. Packets are limited to their real size, so that each is dropped
+/// independently.
 const LAY: &str = "set -e
 ip link set lo up
 ip link add eth0 gso_max_segs 1 type veth peer name \"$1\" netns \"$2\"
@@ -28,12 +29,12 @@ ip route add \"$4\" via \"$5\"
 echo ready
 read -r _ || true";
 
-/// The namespace of one end.
+/// The network namespace of one endpoint.
 pub(super) struct Space {
     pub(super) address: Ipv4Addr,
-    /// Where the end listens.
+    /// The endpoint's port.
     pub(super) port: u16,
-    /// The interface on the bridge, over which all comes that is sent to this end.
+    /// The bridge-side interface, which carries all traffic to this endpoint.
     pub(super) wire: String,
     namespace: File,
 }
@@ -45,7 +46,7 @@ impl Space {
     }
 }
 
-/// A small number for each end.
+/// Returns an endpoint's number, used in its address and interface name.
 pub(super) fn number(end: End) -> u8 {
     match end {
         End::Node(at) => u8::try_from(at + 1).unwrap_or(u8::MAX),
@@ -65,7 +66,8 @@ pub(super) fn lay(targets: &[(End, u16)]) -> Result<BTreeMap<End, Space>, Broken
     each.collect()
 }
 
-/// Takes away what is in this program's namespace. The others are gone with those who are in them.
+/// Removes the interfaces and the route from this program's namespace. The other namespaces disappear with their last
+/// user.
 pub(super) fn lift(spaces: &BTreeMap<End, Space>) {
     let wires = spaces.values().map(|space| space.wire.as_str());
     for link in wires.chain([BRIDGE]) {
@@ -75,7 +77,7 @@ pub(super) fn lift(spaces: &BTreeMap<End, Space>) {
 }
 
 fn space(end: End, port: u16) -> Result<Space, Broken> {
-    let doing = format!("make a network namespace for {end}");
+    let doing = format!("create a network namespace for {end}");
     let number = number(end);
     let (address, wire) = (Ipv4Addr::new(10, 77, 0, number), format!("wire{number}"));
     let mut child = tool("unshare")
@@ -98,7 +100,7 @@ fn space(end: End, port: u16) -> Result<Space, Broken> {
         return Err(Broken::new(doing, why.trim()));
     }
     let namespace = File::open(format!("/proc/{}/ns/net", child.id())).doing(&doing)?;
-    // From now on this program holds it.
+    // This program now holds the namespace open, so the script can exit.
     drop(child.stdin.take());
     child.wait().doing(&doing)?;
     run(tool("ip").args(["link", "set", &wire, "master", BRIDGE, "up"]), "")?;

@@ -1,4 +1,4 @@
-//! Ways that carry only so much in a second: a class of the receiver's wire for each sender, with a short queue.
+//! Link bandwidth limits: one `tc` class per sender on the receiver's interface, with a short queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,16 +7,16 @@ use crate::broken::Broken;
 use crate::cluster::host::{run, tool};
 use crate::cluster::links::{Condition, End, Way};
 
-/// How long what waits in the queue of such a way may wait; beyond it is dropped.
+/// Queue length of a throttled link, in seconds of traffic. Excess packets are dropped.
 const QUEUE_SECONDS: u64 = 2;
-/// One packet fits through at once, whatever its size.
+/// Burst size, large enough for one packet of any size.
 const BURST_BYTES: u64 = 2_000;
 
-/// What is narrow now, and what was.
+/// The current bandwidth limits, and counters from earlier ones.
 #[derive(Default)]
 pub(super) struct Narrow {
     rates: BTreeMap<Way, u64>,
-    /// Packets that had to wait on ways that are not narrow any more.
+    /// Packets that were throttled under earlier limits.
     slowed: BTreeMap<Way, u64>,
 }
 
@@ -35,7 +35,7 @@ impl Narrow {
         let (before, after): (BTreeSet<End>, BTreeSet<End>) = (to(&self.rates), to(&wanted));
         let former: Vec<Way> = self.rates.keys().copied().collect();
         for way in former {
-            // Its count goes with the queues below.
+            // Save the counter, because it is deleted with the queue below.
             let slowed = self.slowed(way, spaces)?;
             self.slowed.insert(way, slowed);
         }
@@ -58,7 +58,7 @@ impl Narrow {
         Ok(())
     }
 
-    /// Packets that had to wait on this way since the beginning.
+    /// Returns the total number of packets throttled on this link.
     pub(super) fn slowed(&self, way: Way, spaces: &BTreeMap<End, Space>) -> Result<u64, Broken> {
         let former = self.slowed.get(&way).copied().unwrap_or_default();
         let (true, Some(space)) = (self.rates.contains_key(&way), spaces.get(&way.to)) else {
@@ -73,7 +73,7 @@ fn class_id(from: End) -> String {
     format!("1:1{}", number(from))
 }
 
-/// What is sent by this end to this wire.
+/// Returns the `tc` commands that limit traffic from an endpoint to this interface.
 fn class(wire: &str, from: End, address: &str, rate: u64) -> [String; 3] {
     let id = class_id(from);
     [
@@ -88,7 +88,7 @@ fn class(wire: &str, from: End, address: &str, rate: u64) -> [String; 3] {
     ]
 }
 
-/// How often a class of these was over its limit.
+/// Parses a class's `overlimits` counter from the output of `tc`.
 fn over_limit(shown: &str, id: &str) -> u64 {
     let of_class = shown.split("class htb ").find(|class| class.starts_with(&format!("{id} ")));
     let count = of_class.and_then(|class| {
