@@ -1,4 +1,4 @@
-//! The envelopes of `/api/v1/auth` (contract 1.2): the one place where an outcome becomes an HTTP answer.
+//! The response envelopes of `/api/v1/auth` (contract 1.2), and the conversion of outcomes to HTTP responses.
 
 use axum::Json;
 use axum::http::header::{CONTENT_TYPE, HeaderName, RETRY_AFTER};
@@ -14,23 +14,23 @@ use super::idempotency;
 use crate::records::RecordsError;
 use crate::text::time::zulu;
 
-/// JSON as the existing server labels it.
+/// The JSON content type, as the Node server sends it.
 pub(super) const JSON_UTF8: HeaderValue =
     HeaderValue::from_static("application/json; charset=utf-8");
 
-/// A value as a JSON answer.
+/// Builds a JSON response.
 pub(super) fn json(status: StatusCode, body: &impl Serialize) -> Response {
     let mut response = (status, Json(body)).into_response();
     response.headers_mut().insert(CONTENT_TYPE, JSON_UTF8);
     response
 }
 
-/// A success.
+/// A success response.
 #[derive(Serialize, ToSchema)]
 pub(super) struct Success<T> {
     #[schema(schema_with = always_true)]
     success: bool,
-    /// For people, in Chinese.
+    /// Human-readable message, in Chinese.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, nullable = false)]
     message: Option<&'static str>,
@@ -38,25 +38,25 @@ pub(super) struct Success<T> {
 }
 
 impl<T: Serialize> Success<T> {
-    /// 200 with data and, where the route has one, a text.
+    /// Builds a 200 response with data and an optional message.
     pub(super) fn answer(message: Option<&'static str>, data: T) -> Response {
         json(StatusCode::OK, &Self { success: true, message, data })
     }
 }
 
-/// An error.
+/// An error response.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Refusal)]
 pub(super) struct ErrorBody<'a> {
     #[schema(schema_with = always_false)]
     success: bool,
-    /// For people, in Chinese.
+    /// Human-readable message, in Chinese.
     message: &'a str,
-    /// For programs.
+    /// Machine-readable error code.
     code: &'a str,
 }
 
-/// A refusal or a failure of `/auth`.
+/// An error response in the envelope of `/auth`.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct ApiError {
     status: StatusCode,
@@ -65,54 +65,55 @@ pub(super) struct ApiError {
     retry_after: Option<u32>,
 }
 
-/// Pause after which a request that could not be decided may be repeated, seconds.
+/// `Retry-After` in seconds for a request whose outcome is unknown.
 const RETRY_AFTER_SECONDS: u32 = 1;
 
 impl ApiError {
-    /// An answer that stands.
+    /// Creates an error without `Retry-After`.
     pub(super) fn new(status: StatusCode, message: impl Into<String>, code: &'static str) -> Self {
         Self { status, message: message.into(), code, retry_after: None }
     }
 
-    /// The same request may be answered otherwise in so many seconds.
+    /// Sets `Retry-After`, because the same request may succeed later.
     pub(super) fn repeatable_after(self, seconds: u32) -> Self {
         Self { retry_after: Some(seconds), ..self }
     }
 
-    /// The first thing that is wrong with a body.
+    /// The error for the first invalid field of a body.
     pub(super) fn validation(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, message, "VALIDATION_ERROR")
     }
 
-    /// A text that no database of PostgreSQL can keep.
+    /// The error for a string that contains NUL, which PostgreSQL cannot store.
     pub(super) fn not_lasting() -> Self {
         Self::validation("文本不能包含空字符（U+0000）")
     }
 
-    /// More than may be sent.
+    /// The error for a body that exceeds the size limit.
     pub(super) fn too_large() -> Self {
         Self::new(StatusCode::PAYLOAD_TOO_LARGE, "请求体过大", "PAYLOAD_TOO_LARGE")
     }
 
-    /// No account has this id.
+    /// The error for an ID that no account has.
     pub(super) fn player_unknown() -> Self {
         Self::new(StatusCode::NOT_FOUND, "玩家不存在", "PLAYER_NOT_FOUND")
     }
 
-    /// More than one player or one address may ask for.
+    /// The error for exceeding the request limit of a player or an IP address.
     pub(super) fn too_many() -> Self {
         Self::new(StatusCode::TOO_MANY_REQUESTS, "请求过于频繁，请稍后重试", "RATE_LIMIT_EXCEEDED")
             .repeatable_after(RETRY_AFTER_SECONDS)
     }
 
-    /// The player may not play, or nobody from where he comes.
+    /// The error for a banned player or network.
     pub(super) fn banned(ban: &Ban) -> Self {
         let until = ban.until.map_or_else(String::new, |until| format!("至 {}", zulu(until)));
         let reason = if ban.reason.is_empty() { "" } else { "：" };
         Self::new(StatusCode::FORBIDDEN, format!("已被封禁{until}{reason}{}", ban.reason), "BANNED")
     }
 
-    /// Nobody can say now. It may have happened: with the same `Idempotency-Key` a retry is harmless.
+    /// The error for an unavailable cluster. The request may have taken effect; a retry with the same `Idempotency-Key`
+    /// is safe.
     pub(super) fn unavailable() -> Self {
         Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -122,7 +123,7 @@ impl ApiError {
         .repeatable_after(RETRY_AFTER_SECONDS)
     }
 
-    /// The database can't be reached now. It may have happened, as above.
+    /// The error for an unreachable database. The request may have taken effect.
     fn no_database() -> Self {
         Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
@@ -132,7 +133,7 @@ impl ApiError {
         .repeatable_after(RETRY_AFTER_SECONDS)
     }
 
-    /// Why nobody can say whether there is such an account.
+    /// Converts an error from looking up an account.
     pub(super) fn looking(error: &RecordsError) -> Self {
         match error {
             RecordsError::NoDatabase => Self::no_database(),
@@ -145,12 +146,12 @@ impl ApiError {
         }
     }
 
-    /// Its HTTP status.
+    /// Returns the HTTP status.
     pub(super) fn status(&self) -> StatusCode {
         self.status
     }
 
-    /// What a proposal came to. `failed` is the route's own text and code for what should not happen.
+    /// Converts a proposal error. `failed` is the route's message and code for unexpected failures.
     pub(super) fn proposal(
         error: impl Into<RecordsError>,
         failed: (&'static str, &'static str),
@@ -168,7 +169,7 @@ impl ApiError {
         };
         match rejection {
             Rejection::PlayerUnknown => Self::player_unknown(),
-            // Not decided for good: another process or an answered window is in the way.
+            // Temporary rejections, caused by another process of this node or by the request window.
             Rejection::StaleIncarnation
             | Rejection::NodeUnknown
             | Rejection::StaleRequest
@@ -179,7 +180,7 @@ impl ApiError {
             Rejection::NameInvalid => Self::validation("名称长度不能超过30个字符"),
             Rejection::KeyReused => idempotency::reused(),
             other => {
-                seldom!(error, other; rejection = %other, "a route's command was refused unexpectedly");
+                seldom!(error, other; rejection = %other, "a route's command was rejected unexpectedly");
                 Self::new(StatusCode::INTERNAL_SERVER_ERROR, failed.0, failed.1)
             }
         }
@@ -197,7 +198,7 @@ impl IntoResponse for ApiError {
     }
 }
 
-/// Tells the caller when to come back.
+/// Sets the `Retry-After` header.
 pub(super) fn retry_after(response: &mut Response, seconds: u32) {
     const HEADER: HeaderName = RETRY_AFTER;
     response.headers_mut().insert(HEADER, HeaderValue::from(seconds));

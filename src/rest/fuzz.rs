@@ -1,4 +1,4 @@
-//! Whatever a body holds: malformed, or the fields a route asked for as the body has them.
+//! Property tests: any body is either rejected as malformed or yields exactly the requested fields.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -25,7 +25,7 @@ const BITS: &[&str] = &[
     "[[[[",
 ];
 
-/// What a field is told to be, as this JSON has it.
+/// Returns the expected field value for this JSON value.
 fn given(value: Option<&Value>) -> Given {
     match value {
         None => Given::Absent,
@@ -64,7 +64,7 @@ proptest! {
         let read = parse_json(&text, NAMES);
         let is_json = serde_json::from_str::<Value>(&text)
             .is_ok_and(|value| value.is_object() || value.is_array());
-        // A number that no `f64` holds is passed over where nobody asks for it.
+        // A number that overflows `f64` is skipped if it is not in a requested field.
         prop_assert!(read.is_ok() == is_json || text.contains("1e999"), "{text}");
     }
 

@@ -1,8 +1,8 @@
-//! The guards of contract 1.4: who may act as whom, and the exact words for who may not.
+//! The authentication guards of contract 1.4, with their exact error messages.
 //!
-//! A guest is known by his id unless the settings want a token of him too; a registered player is known by
-//! a token. Where this node can't be sure that a token still counts, it says so (503). Who is banned may look at his own data and
-//! go, and nothing else.
+//! A guest authenticates with their ID, unless the settings also require a token. A registered player authenticates
+//! with a token. If this node cannot confirm that a token is still valid, it responds with 503. A banned player may
+//! only access their own data and log out.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ struct IdInQuery {
     player_id: Option<String>,
 }
 
-/// Guard *smart*: the player acted upon, if the caller may act as it.
+/// Guard *smart*: returns the player that the request names, if the caller may act as them.
 pub(super) async fn smart(
     app: &App,
     headers: &HeaderMap,
@@ -42,7 +42,7 @@ pub(super) async fn smart(
     himself(app, headers, &named_player(uri, body)?).await
 }
 
-/// The same for a route that names the player in its path.
+/// Like [`smart`], for a route that has the player's ID in its path.
 pub(super) async fn himself(app: &App, headers: &HeaderMap, id: &str) -> Result<Player, ApiError> {
     let player = player(app, id).await?;
     if player.is_registered() || app.settings.auth.guests_need_tokens {
@@ -52,8 +52,8 @@ pub(super) async fn himself(app: &App, headers: &HeaderMap, id: &str) -> Result<
     Ok(player)
 }
 
-/// The player himself, banned or not, for what is only his. Without a token a guest is known by where he is connected from:
-/// his opponents learn his id.
+/// Authenticates a player, even a banned one, for access to their private data. A guest without a token must be
+/// connected from the request's IP address, because opponents know their ID.
 pub(super) async fn owner(app: &App, parts: &Parts, id: &str) -> Result<Player, ApiError> {
     let player = player(app, id).await?;
     let trusted = &app.settings.auth.trusted_proxies;
@@ -77,7 +77,7 @@ fn is_connected_from(app: &App, player: PlayerId, address: Option<IpAddr>) -> bo
     is_there.value
 }
 
-/// The caller's token must be this player's.
+/// Checks that the caller's token belongs to this player.
 async fn holder(app: &App, headers: &HeaderMap, player: &Player) -> Result<(), ApiError> {
     let text = bearer(headers).ok_or_else(token_required)?;
     if accepted(app, text).await?.player == player.id {
@@ -90,13 +90,14 @@ async fn holder(app: &App, headers: &HeaderMap, player: &Player) -> Result<(), A
     ))
 }
 
-/// A player who is known now must not be banned, nor ask too much: by REST and by all his sockets together.
+/// Checks that an authenticated player is not banned and is within their request limit, which REST shares with all
+/// their sockets.
 fn may_ask(app: &App, player: PlayerId) -> Result<(), ApiError> {
     shares::count(app, Who::Player(player))?;
     bans::find(&app.cluster, Some(player), None).map_or(Ok(()), |ban| Err(ApiError::banned(&ban)))
 }
 
-/// Answers nobody who comes from a banned network, or from where too much comes.
+/// Middleware that rejects API requests from banned networks and from IP addresses over their request limit.
 pub(super) async fn guard_address(
     State(app): State<Arc<App>>,
     request: Request,
@@ -116,7 +117,7 @@ pub(super) async fn guard_address(
     }
 }
 
-/// Guard *registered*, after *smart*: a registered player has shown his token there.
+/// Guard *registered*. Runs after *smart*, which has already checked a registered player's token.
 pub(super) fn registered(player: &Player) -> Result<(), ApiError> {
     if player.is_registered() {
         return Ok(());
@@ -124,19 +125,19 @@ pub(super) fn registered(player: &Player) -> Result<(), ApiError> {
     Err(ApiError::new(StatusCode::FORBIDDEN, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED"))
 }
 
-/// Guards *token* and *session token*: what the caller's token says, if it counts.
+/// Guards *token* and *session token*: returns the claims of the caller's token if it is valid.
 pub(super) async fn token(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
     let claims = token_of_anybody(app, headers).await?;
     may_ask(app, claims.player)?;
     Ok(claims)
 }
 
-/// The same, whether he is banned or not: he may give his tokens up.
+/// Like [`token`], but also accepts a banned player, who may still revoke their tokens.
 pub(super) async fn token_of_anybody(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
     accepted(app, bearer(headers).ok_or_else(token_missing)?).await
 }
 
-/// What the caller's token says, whether it is revoked or not.
+/// Returns the claims of the caller's token without checking for revocation.
 pub(super) fn signed(app: &App, headers: &HeaderMap) -> Result<Claims, ApiError> {
     let text = bearer(headers).ok_or_else(token_missing)?;
     app.tokens.access(text, random::wall_ms()).map_err(|_| token_invalid())
@@ -151,8 +152,8 @@ async fn accepted(app: &App, text: &str) -> Result<Claims, ApiError> {
     })
 }
 
-/// Looks again just before an answer goes out to a caller with a token: this process may have been
-/// paused since the guard let him in, and the token revoked meanwhile.
+/// Middleware that checks the token again before a successful response is sent. The process may have been paused since
+/// the guard ran, and the token revoked in the meantime.
 pub(super) async fn look_again(
     State(app): State<Arc<App>>,
     request: Request,
@@ -171,14 +172,14 @@ pub(super) async fn look_again(
     response
 }
 
-/// Whether this node is sure again in a moment, and has learnt nothing against the token by then.
+/// Returns whether this node's state soon becomes fresh again and the token is still valid then.
 async fn counts_after_all(app: &App, shown: HeaderValue) -> bool {
     let claims = signed(app, &HeaderMap::from_iter([(AUTHORIZATION, shown)]));
     app.cluster.becomes_sure().await
         && claims.ok().is_none_or(|claims| access::still_counts(&app.cluster, claims.token).is_ok())
 }
 
-/// A registered player must show a token.
+/// The error for a registered player without a token.
 pub(super) fn token_required() -> ApiError {
     ApiError::new(
         StatusCode::UNAUTHORIZED,
@@ -195,14 +196,15 @@ fn token_invalid() -> ApiError {
     ApiError::new(StatusCode::UNAUTHORIZED, "访问令牌无效或已过期", "TOKEN_INVALID")
 }
 
-/// The account under this text, if it is an id and there is one.
+/// Looks up the account with this ID.
 pub(super) async fn player(app: &App, id: &str) -> Result<Player, ApiError> {
     let id: PlayerId = id.parse().map_err(|_| ApiError::player_unknown())?;
     let found = app.records.player(id).await.map_err(|error| ApiError::looking(&error))?;
     found.ok_or_else(ApiError::player_unknown)
 }
 
-/// From the body, else from the query; what JavaScript takes for false counts as not given.
+/// Returns the player ID from the body or, failing that, the query. A value that is falsy in JavaScript counts as
+/// absent.
 pub(super) fn named_player(uri: &Uri, body: &Fields) -> Result<String, ApiError> {
     match body.get("playerId") {
         Given::Text(id) if !id.is_empty() => return Ok(id.clone()),
@@ -216,7 +218,7 @@ pub(super) fn named_player(uri: &Uri, body: &Fields) -> Result<String, ApiError>
         .ok_or_else(|| ApiError::new(StatusCode::BAD_REQUEST, "缺少玩家ID", "PLAYER_ID_MISSING"))
 }
 
-/// Whatever follows the first space, as the existing server takes it.
+/// Returns the second space-separated word of `Authorization`, as the Node server does.
 fn bearer(headers: &HeaderMap) -> Option<&str> {
     let value = headers.get(AUTHORIZATION)?.to_str().ok()?;
     value.split(' ').nth(1).filter(|token| !token.is_empty())

@@ -1,7 +1,7 @@
 //! `/health` and `/ready` (contract 1.3 and 1.11).
 //!
-//! `/health` says how the process is and is always 200 while it lives: container checks look at
-//! nothing else. `/ready` says whether traffic should come: load balancers and newer clients ask it.
+//! `/health` is the liveness check. It always returns 200 while the process runs, because container checks look only at
+//! the status. `/ready` is the readiness check, used by load balancers and newer clients.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -20,23 +20,23 @@ use crate::redis::Redis;
 use crate::redis::mirror::Mirror;
 use crate::text::time;
 
-/// When a client that was told "not ready" asks again, seconds.
+/// `Retry-After` in seconds when the node is not ready.
 const READY_RETRY_SECONDS: u32 = 3;
 
-/// How the process is.
+/// The health of the process.
 #[derive(Serialize, ToSchema)]
 struct Health<'a> {
-    /// `ok`.
+    /// Always `ok`.
     status: &'static str,
     timestamp: String,
-    /// Seconds.
+    /// Uptime in seconds.
     uptime: f64,
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     cluster: Option<ClusterHealth<'a>>,
 }
 
-/// How its cluster is; missing outside of cluster mode.
+/// The health of the cluster. Absent if cluster mode is disabled.
 #[derive(Serialize, ToSchema)]
 struct ClusterHealth<'a> {
     #[schema(pattern = "^(healthy|degraded|unhealthy)$")]
@@ -49,32 +49,32 @@ struct ClusterHealth<'a> {
     details: Option<HealthDetails<'a>>,
 }
 
-/// What it knows of itself.
+/// Details of this node's health.
 #[derive(Serialize, ToSchema)]
 struct HealthDetails<'a> {
-    /// Where a Redis is used.
+    /// Present if Redis is configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     redis: Option<RedisHealth>,
     cluster: Stats,
     instance: InstanceAddress<'a>,
     raft: cluster::RaftStatus,
-    /// Where a database keeps the players.
+    /// Present if players are stored in a database.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     database: Option<DatabaseHealth>,
 }
 
-/// The Redis in which other services see this cluster.
+/// The health of the Redis that other services use to observe this cluster.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct RedisHealth {
     reachable: bool,
-    /// False: it answers, and refuses what is to be written (its memory is full, for instance).
+    /// False if Redis responds but rejects writes, for example because its memory is full.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     takes_writes: Option<bool>,
-    /// Milliseconds; what follows is missing while it is away.
+    /// Response time in milliseconds. This and the following fields are absent while Redis is down.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     response_time: Option<f64>,
@@ -84,21 +84,21 @@ struct RedisHealth {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     used_memory: Option<String>,
-    /// Seconds.
+    /// Uptime in seconds.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     uptime: Option<u64>,
-    /// At the node that writes the mirror.
+    /// Present on the node that writes the mirror.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     mirror: Option<MirrorHealth>,
 }
 
-/// How far the copy of rooms, queue and connections is.
+/// Progress of the mirror, the copy of rooms, the queue and connections in Redis.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct MirrorHealth {
-    /// Index of the log.
+    /// The Raft log index that the mirror reflects.
     applied: u64,
     lag_entries: u64,
 }
@@ -111,7 +111,7 @@ impl RedisHealth {
             lag_entries: mirror.lag_entries,
         });
         let reachable = redis.presence().up;
-        // It may go between the two questions: what it said of itself counts as long as it is there.
+        // Redis may go down between the two calls, so use its information only if it was reachable.
         let info = redis.info().filter(|_| reachable);
         let told = info.as_ref();
         Self {
@@ -126,14 +126,14 @@ impl RedisHealth {
     }
 }
 
-/// The database that keeps players and reports.
+/// The health of the database that stores players and reports.
 #[derive(Serialize, ToSchema)]
 struct DatabaseHealth {
-    /// Whether it has answered the last question of this node.
+    /// Whether the database responded to this node's last query.
     reachable: bool,
 }
 
-/// Where this process is reached.
+/// The ID and address of this process.
 #[derive(Serialize, ToSchema)]
 struct InstanceAddress<'a> {
     id: &'a str,
@@ -149,15 +149,16 @@ impl<'a> Health<'a> {
     }
 }
 
-/// Check whether the process lives, and how it is.
+/// Check the liveness and health of the process.
 ///
-/// For container checks: the status is 200 for as long as the process runs. Ask `/ready` to know whether it can serve.
+/// For container checks: the status is 200 as long as the process runs. Use `/ready` to check whether it can serve
+/// clients.
 #[utoipa::path(
     get, path = "/health", tag = "Operation",
     responses((
         status = 200, body = Health<'static>,
-        description = "The process lives. `cluster.status` says whether it can serve (`healthy`), whether only Redis is \
-            missing (`degraded`), or whether it can't (`unhealthy`)."
+        description = "The process is running. `cluster.status` is `healthy` if it can serve clients, `degraded` if only Redis \
+         is unavailable, and `unhealthy` if it cannot serve."
     )),
     security(()),
 )]
@@ -166,7 +167,7 @@ pub(super) async fn health(State(app): State<Arc<App>>) -> Response {
     Health::answer(&app.readiness, cluster)
 }
 
-/// `GET /health` of a node whose log is still being replayed.
+/// `GET /health` for a node that is still replaying its Raft log.
 pub(super) fn starting(
     readiness: Arc<LocalReadiness>,
     cluster_enabled: bool,
@@ -183,7 +184,7 @@ fn cluster_health(app: &App) -> ClusterHealth<'_> {
     let redis = app.redis.as_ref().map(|redis| RedisHealth::of(redis, app.mirror.as_deref()));
     let status = match &redis {
         _ if !raft.ready => "unhealthy",
-        // The game goes on; what others see of it does not.
+        // The game still works, but other services cannot observe it.
         Some(
             RedisHealth { reachable: false, .. } | RedisHealth { takes_writes: Some(false), .. },
         ) => "degraded",
@@ -202,7 +203,7 @@ fn cluster_health(app: &App) -> ClusterHealth<'_> {
     ClusterHealth { status, error: None, details: Some(details) }
 }
 
-/// Whether this node takes clients.
+/// Whether this node accepts clients.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct Ready {
@@ -211,26 +212,26 @@ struct Ready {
     #[schema(pattern = "^(ready|starting|draining|removed)$")]
     state: &'static str,
     timestamp: String,
-    /// Seconds.
+    /// Uptime in seconds.
     uptime: f64,
     state_changed_at: String,
-    /// For people: which nodes it waits for, and why they can't be reached.
+    /// Human-readable list of the nodes that this node is waiting for, and why they are unreachable.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     waits_for: Vec<String>,
 }
 
-/// Check whether this node takes clients.
+/// Check whether this node accepts clients.
 ///
-/// For balancers, and for clients before they connect.
+/// For load balancers, and for clients before they connect.
 #[utoipa::path(
     get, path = "/ready", tag = "Operation",
     responses(
-        (status = 200, description = "Send traffic here.", body = Ready),
+        (status = 200, description = "The node is ready for traffic.", body = Ready),
         (
             status = 503, body = Ready,
-            description = "Send traffic elsewhere: the node is starting, draining, or removed from its cluster.",
-            headers(("Retry-After" = u32, description = "Seconds until a retry makes sense."))
+            description = "The node is not ready for traffic: it is starting, draining, or removed from its cluster.",
+            headers(("Retry-After" = u32, description = "Seconds to wait before retrying."))
         ),
     ),
     security(()),
@@ -258,7 +259,7 @@ pub(super) async fn ready(State(readiness): State<Arc<LocalReadiness>>) -> Respo
     response
 }
 
-/// Seconds, to the millisecond.
+/// Returns the uptime in seconds, with millisecond precision.
 fn uptime(readiness: &LocalReadiness) -> f64 {
     readiness.uptime().as_millis() as f64 / 1000.0
 }

@@ -1,8 +1,8 @@
-//! `GET /`: a page for people that says what this is and where its other pages are. Programs are told that there is no
-//! such route, as at the existing server.
+//! `GET /`: a landing page for browsers, with links to the server's other pages. Other clients get a 404, as from the
+//! Node server.
 //!
-//! Links are relative, so that they lead on where a proxy serves all of this below a path. `/battle` without a slash at
-//! its end needs more: proxies that take it for `/battle/` tell the path in `X-Forwarded-Prefix`.
+//! Links are relative, so that they work if a proxy serves the server under a path prefix. For a prefix without a
+//! trailing slash, such as `/battle`, the proxy must also send it in `X-Forwarded-Prefix`.
 
 use std::sync::LazyLock;
 
@@ -15,7 +15,7 @@ use crate::config::PageSettings;
 
 static PAGE: LazyLock<String> =
     LazyLock::new(|| include_str!("home.html").replace("{version}", env!("CARGO_PKG_VERSION")));
-/// It has its own styles, and asks nobody for anything.
+/// Content security policy: the page has inline styles and loads nothing else.
 const NOTHING_ELSE: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; \
                             base-uri 'self'; form-action 'none'; frame-ancestors 'none'";
 const PREFIX: &str = "x-forwarded-prefix";
@@ -38,17 +38,17 @@ pub(super) async fn page(
     answer
 }
 
-/// The pages that are not everywhere.
+/// Returns the links to the optional pages that are enabled.
 fn links(pages: &PageSettings) -> String {
     let link = |is_there: bool, path: &str, text: &str| {
         let line = format!("<li><a href=\"{path}\"><b>{text}</b><code>/{path}</code></a></li>\n");
         if is_there { line } else { String::new() }
     };
-    link(pages.play, "play/", "Play, against somebody or a bot")
-        + &link(pages.console && pages.console_bind.is_none(), "console/", "Console, for operators")
+    link(pages.play, "play/", "Play against another player or a bot")
+        + &link(pages.console && pages.console_bind.is_none(), "console/", "Operator console")
 }
 
-/// Where links begin, if a proxy says it: a path of plain words.
+/// Returns a `<base>` element for the proxy's path prefix, if there is one and it contains only unreserved characters.
 fn base(headers: &HeaderMap) -> String {
     let prefix = headers.get(PREFIX).and_then(|prefix| prefix.to_str().ok()).unwrap_or_default();
     let mut words = prefix.trim_matches('/').split('/');
@@ -59,7 +59,7 @@ fn base(headers: &HeaderMap) -> String {
     format!("<base href=\"/{}/\">", prefix.trim_matches('/'))
 }
 
-/// What is no route: as JSON for who asks for it, else as text.
+/// Responds with 404 for an unknown route: as JSON if the client accepts it, otherwise as text.
 pub(super) async fn unknown(method: Method, uri: Uri, headers: HeaderMap) -> Response {
     let text = format!("Cannot {method} {}", uri.path());
     match accepts(&headers, "application/json") {
@@ -68,7 +68,7 @@ pub(super) async fn unknown(method: Method, uri: Uri, headers: HeaderMap) -> Res
     }
 }
 
-/// Whether this type is named among those that are wanted; `*/*` names none.
+/// Returns whether `Accept` explicitly lists this media type. `*/*` does not match.
 fn accepts(headers: &HeaderMap, wanted: &str) -> bool {
     let lines = headers.get_all(ACCEPT).iter().filter_map(|line| line.to_str().ok());
     lines.flat_map(|line| line.split(',')).any(|range| {

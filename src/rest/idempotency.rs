@@ -1,7 +1,7 @@
-//! The header `Idempotency-Key` (contract 3.3): with one, a retry through any node gets the same answer.
+//! The `Idempotency-Key` header (contract 3.3). With it, a retry through any node gets the same response.
 //!
-//! The IETF's draft has it as a string in quotes; many clients send the bare text, which is the same key. What another
-//! request was answered under is no retry, and refused with 422.
+//! The IETF draft defines the value as a quoted string. Many clients send it unquoted, which is treated as the same
+//! key. Reusing a key for a different request is rejected with 422.
 
 use axum::http::{HeaderMap, StatusCode};
 use serverv2_machine::{ClientKey, KeyScope, ScopedKey};
@@ -12,16 +12,16 @@ use super::App;
 use super::error::ApiError;
 
 const HEADER: &str = "idempotency-key";
-/// Longest text in quotes.
+/// Maximum length of a quoted key.
 pub(crate) const QUOTED_LEN_MAX: usize = 255;
 
-/// The header, as the document has it.
+/// The header's description in the OpenAPI document.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "read by hand")]
+#[expect(dead_code, reason = "parsed manually")]
 pub(super) struct Key {
-    /// Makes a retry harmless: for 10 minutes, a request with the same key gets the first answer, from any node. Either 1
-    /// to 64 characters of `A-Za-z0-9_-`, or 1 to 255 ASCII characters in quotes.
+    /// Makes a retry safe: for 10 minutes, a request with the same key gets the first response, from any node. Either 1
+    /// to 64 characters from `A-Za-z0-9_-`, or 1 to 255 ASCII characters in quotes.
     #[param(
         rename = "Idempotency-Key",
         pattern = r#"^([A-Za-z0-9_-]{1,64}|".+".*)$"#,
@@ -30,8 +30,8 @@ pub(super) struct Key {
     key: Option<String>,
 }
 
-/// The caller's key within `scope`, if it sent one. A malformed one is refused rather than ignored:
-/// its sender believes that a retry is safe.
+/// Returns the caller's key within `scope`, if there is one. A malformed key is rejected rather than ignored, because
+/// its sender assumes that a retry is safe.
 pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedKey>, ApiError> {
     let mut values = headers.get_all(HEADER).iter();
     let (Some(value), None) = (values.next(), values.next()) else {
@@ -44,7 +44,8 @@ pub(super) fn key(headers: &HeaderMap, scope: KeyScope) -> Result<Option<ScopedK
     Ok(Some(ScopedKey { scope, key }))
 }
 
-/// As [`key`], for a request that the log decides: a name may have been changed under this key, in a database.
+/// Like [`key`], for a request that goes through the Raft log. Also rejects a key that was used for a rename in the
+/// database.
 pub(super) async fn key_for_log(
     app: &App,
     headers: &HeaderMap,
@@ -57,7 +58,7 @@ pub(super) async fn key_for_log(
     }
 }
 
-/// A bare key, or one in quotes; parameters behind the quotes say nothing that is known here (RFC 8941, 3.3.3).
+/// Parses a bare or quoted key. Parameters after the closing quote are ignored (RFC 8941, 3.3.3).
 fn read(text: &str) -> Option<ClientKey> {
     let text = text.trim_matches(' ');
     let Some(quoted) = text.strip_prefix('"') else { return text.parse().ok() };
@@ -76,13 +77,13 @@ fn read(text: &str) -> Option<ClientKey> {
     fine.then(|| key.parse().ok().or_else(|| digest(&key))).flatten()
 }
 
-/// Keys are kept as short words: another text is known by its digest.
+/// Hashes a key that is too long or has other characters than a stored key allows.
 fn digest(key: &str) -> Option<ClientKey> {
     let digest = Sha256::digest(key);
     digest.iter().map(|byte| format!("{byte:02x}")).collect::<String>().parse().ok()
 }
 
-/// The key belongs to another request.
+/// The error for a key that was used for a different request.
 pub(super) fn reused() -> ApiError {
     ApiError::new(
         StatusCode::UNPROCESSABLE_ENTITY,
@@ -124,7 +125,7 @@ mod tests {
             &long(255),
         ];
         let keys: std::collections::BTreeSet<_> = texts.map(|text| read(text).unwrap()).into();
-        assert_eq!(keys.len(), texts.len(), "they differ");
+        assert_eq!(keys.len(), texts.len(), "the keys are distinct");
         for text in [
             "",
             "\"",

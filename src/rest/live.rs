@@ -1,4 +1,4 @@
-//! `/api/v1/live-battles`: what anybody may watch now. An addition of ours.
+//! `/api/v1/live-battles`: the battles that are open to spectators. The Node server does not have this route.
 
 use std::sync::Arc;
 
@@ -14,21 +14,21 @@ use super::error::Success;
 use crate::battle::schema::NanoIdText;
 use crate::text::time::zulu;
 
-/// Battles in the answer.
+/// Maximum number of battles in the response.
 const SHOWN_MAX: usize = 100;
 
-/// A battle that goes on.
+/// A running battle.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct LiveBattle {
-    /// What `joinSpectateBattle` takes.
+    /// The ID to pass to `joinSpectateBattle`.
     #[schema(value_type = NanoIdText)]
     battle_room_id: RoomId,
-    /// Missing of a battle that began before there were rule sets.
+    /// Absent for a battle that started before rule sets were introduced.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
-    /// Who came first before the other.
+    /// The players, in the order in which they joined.
     players: [Fighter; 2],
     started_at: String,
 }
@@ -40,10 +40,10 @@ struct Fighter {
     name: String,
 }
 
-/// List up to 100 battles that anybody may watch.
+/// List up to 100 battles that are open to spectators.
 ///
-/// Those of matched players; private rooms' battles are not among them. Empty where the operator has switched it off
-/// (`PUBLIC_BATTLES`).
+/// Includes only battles from matchmaking, not those of private rooms. Empty if the operator has disabled
+/// `PUBLIC_BATTLES`.
 #[utoipa::path(
     get, path = "/api/v1/live-battles", operation_id = "list_live_battles", tag = "Battle reports",
     responses(
@@ -56,7 +56,7 @@ pub(super) async fn live(State(app): State<Arc<App>>) -> Response {
     let mut battles = Vec::new();
     if app.settings.public_battles {
         let read = app.cluster.read(|machine, _| {
-            // Any of them: nobody walks through all that there are.
+            // Take any of them, to avoid scanning all rooms.
             let mut some: Vec<_> = machine.rooms().filter(is_public).take(SHOWN_MAX).collect();
             some.sort_by_key(|room| std::cmp::Reverse(room.setup.at));
             some.iter().map(described).collect()

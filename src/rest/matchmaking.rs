@@ -1,6 +1,6 @@
-//! `/api/v1/matchmaking/explain`: why a player has no opponent yet. An addition of ours.
+//! `/api/v1/matchmaking/explain`: explains why a player has no opponent yet. The Node server does not have this route.
 //!
-//! Operators are told the same, by command and in the console (`operator`).
+//! Operators get the same information from the command line and the console (`operator`).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,51 +23,51 @@ mod waits;
 
 pub(crate) use waits::{Moment, Waiting};
 
-/// How long the leader may take to say what there is. From then on this node's own word counts.
+/// Timeout for a linearizable read, after which the local replica is used.
 const PATIENCE: Duration = Duration::from_secs(1);
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default().routes(routes!(explain))
 }
 
-/// Who is meant.
+/// The query parameter that identifies the player.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "read by the guard")]
+#[expect(dead_code, reason = "parsed by the guard")]
 struct WhoParams {
-    /// The player's id.
+    /// The player's ID.
     #[param(rename = "playerId", pattern = "^[A-Za-z0-9_-]{21}$")]
     player_id: String,
 }
 
-/// How it stands with a player's search for an opponent.
+/// A player's matchmaking status.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Explained {
     pub(crate) player_id: String,
     pub(crate) player_name: String,
-    /// The room of a battle that the player fights now; null if there is none.
+    /// The room of the player's current battle, or null if there is none.
     #[schema(required = true)]
     pub(crate) room_id: Option<String>,
-    /// The player's places in the queue: one for each session that looks for an opponent.
+    /// The player's tickets in the queue, one for each session that is looking for an opponent.
     pub(crate) tickets: Vec<Waiting>,
 }
 
-/// Say why a player has no opponent yet.
+/// Explain why a player has no opponent yet.
 ///
-/// For the player and for admins. A guest needs no token unless the operator wants one; a registered player must show its
-/// own. Who is not in the queue has no tickets.
+/// For the player and for admins. A registered player must present their access token. A guest needs one only if the
+/// operator requires it. A player who is not in the queue has no tickets.
 #[utoipa::path(
     get, path = "/api/v1/matchmaking/explain", operation_id = "explain_matchmaking", tag = "Matchmaking",
     params(WhoParams),
     responses(
-        (status = 200, description = "The player's places in the queue.", body = Success<Explained>),
+        (status = 200, description = "The player's tickets in the queue.", body = Success<Explained>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "`PLAYER_ID_MISSING`: the query names no player."
+            description = "`PLAYER_ID_MISSING`: the query has no player ID."
         ),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
@@ -83,19 +83,19 @@ async fn explain(
 ) -> Result<Response, ApiError> {
     let id = guard::named_player(&uri, &Fields::default())?;
     let player = match guard::himself(&app, &headers, &id).await {
-        // By somebody else's token: that may be an admin's.
+        // The token belongs to another player, who may be an admin.
         Err(refused) if refused.status() == StatusCode::FORBIDDEN => {
             sessions::admin(&app, &headers).await.ok_or(refused)?;
             guard::player(&app, &id).await?
         }
         allowed => allowed?,
     };
-    // He may have joined through another node a moment ago. Without a majority there is that to explain.
+    // The player may have just joined through another node. If there is no quorum, the explanation reports that.
     let _ = timeout(PATIENCE, app.cluster.read_linearizable(|_, _| ())).await;
     Ok(Success::answer(Some("获取匹配状态成功"), explained(&app, &player)))
 }
 
-/// The same for whoever may ask about anybody.
+/// Builds the explanation without checking authorisation.
 pub(crate) fn explained(app: &App, player: &Player) -> Explained {
     let now = Moment::now(&app.cluster);
     let (room, tickets) = app

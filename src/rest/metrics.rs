@@ -1,4 +1,4 @@
-//! `/metrics` (contract 1.3): what [`crate::metrics`] has to say, in cluster mode and out of it.
+//! `/metrics` (contract 1.3): serves [`crate::metrics`], whether or not cluster mode is enabled.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,17 +14,17 @@ use crate::config::Settings;
 use crate::health::LocalReadiness;
 use crate::metrics::starting_page;
 
-/// As the existing server says it; Prometheus takes it for its text format 0.0.4, which it is.
+/// The content type that the Node server sends. Prometheus treats it as text format 0.0.4, which is correct.
 const TEXT: &str = "text/plain; charset=utf-8";
 
-/// Read this node's metrics.
+/// Get this node's metrics.
 ///
-/// For Prometheus, in its text format 0.0.4.
+/// The response is in the Prometheus text format 0.0.4.
 #[utoipa::path(
     get, path = "/metrics", tag = "Operation",
     responses(
         (status = 200, description = "All metrics of this node.", body = String),
-        (status = 500, description = "The page could not be written.", body = String),
+        (status = 500, description = "The metrics could not be rendered.", body = String),
     ),
     security(()),
 )]
@@ -32,7 +32,7 @@ pub(super) async fn metrics(State(app): State<Arc<App>>) -> Response {
     answer(app.metrics.page(&app.measured()))
 }
 
-/// `GET /metrics` of a node whose log is still being replayed.
+/// `GET /metrics` for a node that is still replaying its Raft log.
 pub(super) fn starting(
     readiness: Arc<LocalReadiness>,
     settings: &Settings,

@@ -1,6 +1,7 @@
-//! `/api/v1/players/{playerId}/data`: all that is known of a player, for himself, and its end. An addition of ours.
+//! `/api/v1/players/{playerId}/data`: lets a player export or erase all their data. The Node server does not have these
+//! routes.
 //!
-//! The same is done for operators (`operator/players.rs`). What is where, and how long it lasts, stands in `docs/privacy.md`.
+//! Operators can do the same (`operator/players.rs`). `docs/privacy.md` lists what is stored where, and for how long.
 
 use std::collections::{HashSet, VecDeque};
 use std::io;
@@ -33,22 +34,22 @@ use crate::system::random;
 use crate::text::time::zulu;
 
 const FAILED: (&str, &str) = ("删除玩家数据失败", "ERASE_PLAYER_ERROR");
-/// Battles that are looked up at once.
+/// Number of battles read per page.
 const BATTLES_AT_ONCE: usize = 20;
-/// Who is being erased stays out for so long, should nobody come to the end of it.
+/// Duration of the ban on a player who is being erased. It expires by itself if the erasure is interrupted.
 const ERASING: Duration = Duration::from_secs(600);
-/// Time for his last battle to end, and for its report to be written.
+/// Timeout for the player's last battle to end and its report to be written.
 const BATTLE_PATIENCE: Duration = Duration::from_secs(20);
 const PAUSE: Duration = Duration::from_millis(100);
-/// Why he can't come in meanwhile, for operators.
+/// Recorded as the issuer of that ban, for operators.
 const BY: &str = "the erasing of this player's data";
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default().routes(routes!(take_home, forget))
 }
 
-/// All that is known of a player.
+/// All data stored about a player.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct PersonalData {
@@ -60,23 +61,23 @@ struct PersonalData {
     email: Option<Arc<str>>,
     created_at: String,
     last_login_at: String,
-    /// What else the account's row has, where a database keeps it.
+    /// The metadata in the account's row, if it is stored in a database.
     #[schema(value_type = Option<Object>, required = true)]
     metadata: Option<Box<RawValue>>,
-    /// The ban that holds.
+    /// The active ban, if any.
     #[schema(required = true)]
     ban: Option<BanRow>,
-    /// Connections that are open.
+    /// Open connections.
     connections: Vec<OpenConnection>,
-    /// Logins whose tokens are good.
+    /// Logins whose tokens are still valid.
     logins: Vec<OpenLogin>,
-    /// What all battles came to.
+    /// Totals over all battles.
     #[schema(required = true)]
     statistics: Option<Statistics>,
     ratings: Vec<OwnRating>,
-    /// Whom the player does not want to meet.
+    /// IDs of the players that this player has blocked.
     blocked: Vec<String>,
-    /// All battles whose reports are kept, the newest first.
+    /// All battles whose reports are still stored, newest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     battles: Vec<OwnBattle>,
 }
@@ -115,7 +116,7 @@ struct OwnRating {
     draws: u32,
 }
 
-/// A battle with all that was said in it.
+/// A battle with all its messages.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct OwnBattle {
@@ -127,22 +128,22 @@ struct OwnBattle {
     player_names: [String; 2],
     result: String,
     reason: String,
-    /// Null where there are none.
+    /// Null if the report has no messages.
     #[schema(value_type = Option<Vec<Object>>, required = true)]
     messages: Option<Box<RawValue>>,
 }
 
-/// Take all data of a player home.
+/// Export all of a player's data.
 ///
-/// For the player, banned or not. A guest without a token must be connected to the game from the address that asks. The answer
-/// comes as a file, and may be long: all battles are in it.
+/// Only for the player themselves, even if banned. A guest without a token must be connected to the game from the same
+/// IP address. The response is a file download and may be large, because it includes all battles.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/data", operation_id = "export_player", tag = "Players",
     params(answers::PlayerInPath),
     responses(
-        (status = 200, description = "The data.", body = PersonalData),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 200, description = "The player's data.", body = PersonalData),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the player could not be looked up."
@@ -163,27 +164,27 @@ async fn take_home(
     Ok(([(CONTENT_TYPE, JSON_UTF8)], [(CONTENT_DISPOSITION, file)], body).into_response())
 }
 
-/// Delete a player with all data.
+/// Delete a player and all their data.
 ///
-/// For the player, as above; it can't be undone. He is disconnected and loses the battle that goes on. His battles
-/// stay in the lists of his opponents, without his name, his id and what was said in them. Who asks again when it is done is told
-/// that there is no such player.
+/// This cannot be undone. Authentication is the same as for exporting. The player is disconnected and loses any running
+/// battle. Their battles stay in their opponents' lists, without their name, their ID or the messages. Repeating the
+/// request after it has completed returns `PLAYER_NOT_FOUND`.
 #[utoipa::path(
     delete, path = "/api/v1/players/{playerId}/data", operation_id = "erase_player", tag = "Players",
     params(answers::PlayerInPath),
     responses(
-        (status = 200, description = "Nothing is known of the player any more.", body = Success<Receipt>),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this id.", body = ErrorBody<'static>),
+        (status = 200, description = "All of the player's data was erased.", body = Success<Receipt>),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "`PLAYER_NOT_FOUND`: no account has this ID.", body = ErrorBody<'static>),
         (
             status = 409, body = ErrorBody<'static>,
-            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BATTLE_RUNS`: the last battle has not \
-                ended yet; ask again in a moment."
+            description = "`NOT_EVERYWHERE`: the cluster's upgrade is not complete. `BATTLE_RUNS`: the player's last battle has \
+             not ended yet; retry shortly."
         ),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`ERASE_PLAYER_ERROR`: not all is gone; ask again. \
-                `CHECK_PLAYER_ERROR`: the player could not be looked up."
+            description = "`ERASE_PLAYER_ERROR`: some data was not erased; retry. `CHECK_PLAYER_ERROR`: the player could not be \
+             looked up."
         ),
         answers::NotTheOwner, answers::Unsure,
     ),
@@ -196,11 +197,11 @@ async fn forget(
 ) -> Result<Response, ApiError> {
     let (parts, _) = request.into_parts();
     let player = guard::owner(&app, &parts, &player).await?;
-    // Goes on when the client has hung up.
+    // Spawned, so that it continues if the client disconnects.
     let erasing = tokio::spawn(async move { erase(&app, player.id).await });
     let receipt = erasing.await.unwrap_or(Err(NotErased::BattleRuns)).map_err(refused)?;
-    // In an operator's words: whoever restores a backup looks for all of them.
-    tracing::info!("player {} was erased, as he asked", receipt.player_id);
+    // Same wording as for an erasure by an operator, because these log lines are searched for after restoring a backup.
+    tracing::info!("player {} was erased, at their request", receipt.player_id);
     Ok(Success::answer(Some("玩家数据已删除"), receipt))
 }
 
@@ -217,11 +218,11 @@ fn refused(error: NotErased) -> ApiError {
     }
 }
 
-/// All data of a player as one JSON document, battle by battle.
+/// Streams all of a player's data as one JSON document, one battle at a time.
 pub(crate) async fn export(app: Arc<App>, player: Player) -> Result<Body, RecordsError> {
     let about = all_but_battles(&app, &player).await?;
     let mut head = serde_json::to_string(&about).map_err(|_| RecordsError::Failed)?;
-    // It goes on behind the last field.
+    // Remove the closing brace, so that the battles can be appended.
     head.pop();
     head += ",\"battles\":[";
     let battles = Battles {
@@ -295,20 +296,20 @@ async fn all_but_battles(app: &App, player: &Player) -> Result<PersonalData, Rec
     })
 }
 
-/// A player's battles, read as they are written.
+/// The state of an export, which reads a player's battles as it streams them.
 struct Battles {
     app: Arc<App>,
     player: String,
-    /// What is to be written first.
+    /// The start of the document, until it has been sent.
     next: Option<Bytes>,
     page: VecDeque<Report>,
-    /// Those that were written: new battles push the others on.
+    /// IDs of the battles already sent, because new battles shift the pages.
     told: HashSet<String>,
     offset: u64,
 }
 
 impl Battles {
-    /// The next part of the document; `None` behind its end.
+    /// Returns the next chunk of the document, or `None` after its end.
     async fn part(&mut self) -> Result<Option<Bytes>, RecordsError> {
         if let Some(first) = self.next.take() {
             return Ok(Some(first));
@@ -356,28 +357,28 @@ fn own_battle(report: Report, messages: Option<Box<RawValue>>) -> OwnBattle {
     }
 }
 
-/// What was erased.
+/// Confirmation of an erasure.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EraseReceipt)]
 pub(crate) struct Receipt {
-    /// Whose data it was.
+    /// The ID of the erased player.
     pub(crate) player_id: String,
     pub(crate) erased_at: String,
-    /// Battles that stay in the lists of opponents, without a name.
+    /// Number of battles that remain in opponents' lists in anonymised form.
     pub(crate) battles: u64,
 }
 
-/// Why not all of a player is gone.
+/// Error returned when a player was not fully erased.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum NotErased {
-    /// His last battle, or the report of it, takes too long.
-    #[error("his last battle has not ended yet: try again in a moment")]
+    /// The player's last battle or its report did not finish in time.
+    #[error("the player's last battle has not ended yet: try again shortly")]
     BattleRuns,
-    /// An older build may be in the cluster.
-    #[error("players can be erased from a higher behaviour level on: `serverv2 cluster upgrade`")]
+    /// The cluster may still contain an older build.
+    #[error("erasing players requires a higher feature level: run `serverv2 cluster upgrade`")]
     NotEverywhere,
-    /// Somebody did not answer, or refuses.
+    /// The cluster or the database did not respond, or rejected the request.
     #[error(transparent)]
     Records(#[from] RecordsError),
 }
@@ -391,9 +392,10 @@ impl From<ProposeError> for NotErased {
     }
 }
 
-/// Forgets a player, in the log and in the database. Doing it twice does no harm, and finishes what was begun.
+/// Erases a player from the state machine and the database. Idempotent: calling it again completes an interrupted
+/// erasure.
 pub(crate) async fn erase(app: &App, player: PlayerId) -> Result<Receipt, NotErased> {
-    // He must not come back meanwhile; an earlier ban keeps him out as well.
+    // Ban the player so that they cannot reconnect during the erasure, unless they are already banned.
     let is_banned = bans::find(&app.cluster, Some(player), None).is_some();
     let whom = Banned::Player(player);
     if !is_banned {
@@ -406,7 +408,7 @@ pub(crate) async fn erase(app: &App, player: PlayerId) -> Result<Receipt, NotEra
     }
     let erased = erase_all(app, player).await;
     if !is_banned && let Err(error) = bans::lift(&app.cluster, whom).await {
-        tracing::debug!(%error, "a ban goes by itself");
+        tracing::debug!(%error, "failed to lift the ban for an erasure; it will expire");
     }
     Ok(Receipt {
         player_id: player.to_string(),
@@ -428,7 +430,7 @@ async fn erase_all(app: &App, player: PlayerId) -> Result<u64, NotErased> {
             wait(began).await?;
         }
     }
-    // What has yet to be written to a database would bring him back there.
+    // A report that has yet to be written to the database would recreate the player there.
     let awaits =
         |app: &App| app.cluster.read(|_, records| ReportsView::of(records).awaits(player)).value;
     while app.reports.database.is_some() && awaits(app) {

@@ -1,5 +1,5 @@
-//! `/play/`: a page on which anybody can play, where the settings want one. What the server's pages have in common is
-//! below `/web/`.
+//! `/play/`: a public page for playing, if the settings enable it. Assets that the server's pages share are under
+//! `/web/`.
 
 use std::sync::Arc;
 
@@ -12,11 +12,11 @@ use axum::routing::get;
 use super::App;
 use crate::web;
 
-/// Where pages are, for whoever looks for another spelling.
+/// Paths of the page routes, for path normalisation.
 pub(super) const ROUTES: [&str; 5] =
     ["/play", "/play/{*file}", "/console", "/console/{*file}", "/web/{*file}"];
 
-/// The routes; none where no page is served.
+/// Returns the routes of the pages that are enabled.
 pub(super) fn routes(app: &App) -> Router<Arc<App>> {
     let pages = &app.settings.pages;
     let mut routes = Router::new();

@@ -1,4 +1,5 @@
-//! A player as the existing server's database prints it (contract 1.7 and 6.2): its rows leak into answers.
+//! A player in the form of the Node server's database row (contract 1.7 and 6.2), which that server exposes in
+//! responses.
 
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -28,23 +29,23 @@ pub(super) struct PlayerRow<'a> {
 #[derive(Serialize)]
 #[serde(untagged)]
 enum Metadata<'a> {
-    /// An object without keys.
+    /// An empty JSON object.
     Empty {},
     Stored(&'a RawValue),
 }
 
 impl<'a> PlayerRow<'a> {
-    /// What everybody may see of it.
+    /// Builds the public view of the row, without the email address.
     pub(super) fn for_everybody(player: &'a Player) -> Self {
         Self { email: None, email_bound_at: None, ..Self::of(player) }
     }
 
-    /// What the player himself may see of it.
+    /// Adds the metadata, which only the player may see.
     pub(super) fn with_metadata(self, metadata: Option<&'a RawValue>) -> Self {
         Self { metadata: metadata.map_or(self.metadata, Metadata::Stored), ..self }
     }
 
-    /// The row of this player.
+    /// Builds the row for this player.
     pub(super) fn of(player: &'a Player) -> Self {
         Self {
             id: player.id.as_str(),

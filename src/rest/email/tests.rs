@@ -1,5 +1,5 @@
-//! Each row of contract 1.7, asked of a real node. Codes are planted in the log, where only their hashes
-//! are; that they reach a mailbox is seen from outside, in `tests/it`.
+//! Tests each row of contract 1.7 against a real node. Code hashes are inserted directly through the Raft log. Email
+//! delivery is tested in `tests/it`.
 
 use axum::body::Body;
 use axum::http::{Request, StatusCode};
@@ -35,14 +35,14 @@ async fn post_with(node: &Node, path: &str, body: &Value, token: Option<&str>) -
     node.send(request.body(Body::from(body.to_string())).unwrap()).await
 }
 
-/// A refusal with a text and no code.
+/// Asserts that the response is an error with this message and no code.
 #[track_caller]
 fn is_plain(answer: &Answer, status: u16, message: &str) {
     assert_eq!(answer.json(), json!({"success": false, "message": message}));
     assert_eq!(answer.status, status);
 }
 
-/// The code [`CODE`] becomes the one of an address.
+/// Stores [`CODE`] as the code for an email address.
 async fn plant(node: &Node, email: &str, purpose: Purpose, player: &str) {
     let email = email.parse().unwrap();
     let create = CreateCode {
@@ -56,7 +56,7 @@ async fn plant(node: &Node, email: &str, purpose: Purpose, player: &str) {
     node.app().cluster.propose(create, None).await.unwrap();
 }
 
-/// Makes a guest and binds this address to it; gives the answer's `player` and `auth`.
+/// Creates a guest and binds this email address to them. Returns their ID and the response body.
 async fn registered(node: &Node, email: &str) -> (String, Value) {
     let id = node.guest().await;
     plant(node, email, Purpose::Bind, &id).await;
@@ -115,11 +115,11 @@ async fn a_body_is_checked_field_by_field() {
             is_plain(&post(&node, path, body).await, 400, message);
         }
     }
-    // The first field that is wrong counts.
+    // The first invalid field determines the error.
     is_plain(&post(&node, SEND, &json!({"purpose": "q", "playerId": ""})).await, 400, "Required");
     let both = json!({"email": "x", "code": "x", "playerId": id});
     is_plain(&post(&node, BIND, &both).await, 400, "邮箱格式不正确");
-    // The query gets past the guard, and the body must still be complete.
+    // An ID in the query satisfies the guard, but the body must still be complete.
     let bind = json!({"email": "a@x.co", "code": CODE});
     let answer = post(&node, &format!("{BIND}?playerId={id}"), &bind).await;
     is_plain(&answer, 400, "Required");
@@ -137,7 +137,7 @@ async fn the_guard_comes_before_all_else_where_there_is_one() {
         let body = json!({"playerId": registered});
         post(&node, path, &body).await.is(401, "注册用户需要提供访问令牌", code);
     }
-    // Where a code is sent, the body comes first, and there is none to recover.
+    // Sending a code validates the body first, and recovery has no guard.
     let bind = |player: &str| json!({"email": "b@x.co", "playerId": player, "purpose": "bind"});
     post(&node, SEND, &bind(NOBODY)).await.is(404, "玩家不存在", "PLAYER_NOT_FOUND");
     let code = "TOKEN_REQUIRED_FOR_REGISTERED_USER";
@@ -213,7 +213,7 @@ async fn verifying_a_code_does_not_use_it_up_and_five_wrong_ones_do() {
         let answer = verify(CODE, "bind").await;
         assert_eq!((answer.status, answer.json()), (StatusCode::OK, valid.clone()));
     }
-    // There is none for the other purpose to be wrong about.
+    // The other purpose has no code, so that attempt is not counted.
     for (code, purpose) in [(CODE, "recover"), (WRONG, "bind"), (WRONG, "bind"), (WRONG, "bind")] {
         let answer = verify(code, purpose).await;
         assert_eq!((answer.status, answer.json()), (StatusCode::BAD_REQUEST, invalid.clone()));
@@ -266,7 +266,7 @@ async fn binding_answers_with_the_players_row_and_tokens_and_uses_the_code_up() 
     assert_eq!(checked["data"]["email"], "a@x.co");
 }
 
-/// What the log refuses a moment after the guard let the caller through.
+/// Covers rejections by the state machine after the guard has accepted the caller.
 #[tokio::test]
 async fn what_changed_since_the_guard_looked_is_refused_in_the_same_words() {
     for (rejection, status, body) in [
@@ -364,7 +364,7 @@ async fn a_registered_player_becomes_a_guest_again() {
     let answer = post_with(&node, UNBIND, &body, Some(token)).await;
     assert_eq!(answer.json(), json!({"success": true, "message": "邮箱解绑成功"}));
     assert_eq!(answer.status, StatusCode::OK);
-    // A guest needs no token, and the address is free.
+    // A guest needs no token, and the email address is free again.
     let answer = post(&node, UNBIND, &body).await;
     answer.is(403, "此功能仅限注册用户使用", "REGISTERED_USER_REQUIRED");
     let send = json!({"email": "a@x.co", "purpose": "recover"});

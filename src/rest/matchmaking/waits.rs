@@ -1,51 +1,51 @@
-//! A place in the queue, explained: numbers, a word for programs, and sentences for people.
+//! Explains a queue ticket: numbers, a machine-readable reason, and human-readable sentences.
 //!
-//! The machine knows why it pairs somebody with nobody. Below behaviour level 5 it has one queue for all, and pairs the
-//! oldest two: what follows from that is found here.
+//! The state machine reports why a ticket is not paired. Below feature level 5 it has a single queue and pairs the two
+//! oldest tickets; this module derives the reason for that case itself.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{LogTime, Machine, Pairing, Records, TicketView, Wait, WhyWaits};
 use serverv2_raft::{Cluster, MAJORITY_SILENT_MAX};
 use utoipa::ToSchema;
 
-/// Tickets of the one queue for all that are looked at.
+/// Maximum number of tickets examined in the single queue.
 const LOOK_MAX: usize = 200;
 
-/// A place in the queue, and why there is no match yet.
+/// A ticket in the queue, and the reason why it has no match yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = QueueTicket)]
 pub(crate) struct Waiting {
     pub(crate) session_id: String,
-    /// The rule set: only who waits for the same one is paired. Null while the cluster's upgrade is not complete: until
-    /// then all wait together.
+    /// The rule set. Only players waiting for the same one are paired. Null until the cluster's upgrade is complete;
+    /// until then there is a single queue.
     #[schema(required = true)]
     pub(crate) rule_set_id: Option<String>,
-    /// The player's rating by this rule set.
+    /// The player's rating in this rule set.
     #[schema(required = true)]
     pub(crate) rating: Option<u32>,
-    /// How long the player has waited, without the time in which no node led.
+    /// How long the player has waited, excluding time without a leader.
     pub(crate) waited_ms: u64,
-    /// Others who could be paired there.
+    /// Number of other players in this queue who could be paired.
     others: usize,
-    /// Whether similar ratings are paired, or who came first.
+    /// Whether players are paired by similar rating rather than in order of arrival.
     is_by_rating: bool,
-    /// How far away an opponent's rating may be now. Null: as far as it likes.
+    /// The maximum rating difference that is currently allowed. Null if there is no limit.
     #[schema(required = true)]
     rating_difference_max: Option<u32>,
     reason: Reason,
-    /// When the first opponent who waits now fits. Null: that is not a matter of time.
+    /// Time until the first opponent who is waiting now becomes eligible. Null if waiting alone does not help.
     #[schema(required = true)]
     fits_in_ms: Option<u64>,
-    /// Why, in English.
+    /// The reason, in English.
     pub(crate) why: String,
-    /// All this in sentences, in English.
+    /// The full explanation, in English.
     pub(crate) explanation: String,
-    /// The same in Chinese.
+    /// The full explanation, in Chinese.
     message: String,
 }
 
-/// When it is asked, and whether anybody can be paired then.
+/// The log time of the request, and whether there is a quorum to pair players.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Moment {
     now: LogTime,
@@ -53,7 +53,7 @@ pub(crate) struct Moment {
 }
 
 impl Moment {
-    /// Now, as this node knows it.
+    /// Returns the current values as seen by this node.
     pub(crate) fn now(cluster: &Cluster) -> Self {
         let silent = cluster.uncertainty();
         let has_majority = silent.is_some_and(|silent| silent < MAJORITY_SILENT_MAX);
@@ -61,35 +61,36 @@ impl Moment {
     }
 }
 
-/// Why there is no match yet.
+/// The reason why there is no match yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 #[schema(as = WhyWaits)]
 enum Reason {
-    /// No majority of the nodes answers, so nobody is paired.
+    /// No majority of the nodes is reachable, so no players are paired.
     NoMajority,
-    /// The connection is lost.
+    /// The player is disconnected.
     Away,
-    /// A battle of the player still goes on.
+    /// The player is still in a battle.
     Fighting,
-    /// The cluster has no rules to play by.
+    /// The cluster has no active rules.
     NoRules,
-    /// The cluster has as many battles as it can have.
+    /// The cluster has reached its battle limit.
     TooManyBattles,
-    /// Nobody else waits.
+    /// No other player is waiting.
     Alone,
-    /// All who wait are blocked, have blocked the player, or are the player's own sessions.
+    /// All other tickets belong to blocked players, to players who have blocked this one, or to the player's own
+    /// sessions.
     NobodyAllowed,
-    /// The only opponent was the last one, too, and others wait.
+    /// The only eligible opponent is the previous one, and other players are waiting.
     FoughtJustNow,
-    /// All ratings are too far away.
+    /// All other ratings are too far from the player's.
     TooFarApart,
-    /// It happens now.
+    /// The player is being paired now.
     Now,
 }
 
 impl Waiting {
-    /// How it stands with this ticket at that moment, which is not before the machine's own.
+    /// Explains a ticket at a time that is not earlier than the state machine's log time.
     pub(crate) fn of(
         machine: &Machine,
         records: &dyn Records,
@@ -135,21 +136,21 @@ impl Waiting {
         let seconds = self.waited_ms / 1_000;
         let mut text = match (&self.rule_set_id, self.rating) {
             (Some(rules), Some(rating)) => format!(
-                "The player has waited {seconds} s for an opponent by {rules}, with a rating of {rating}."
+                "The player has waited {seconds} s for an opponent in rule set {rules}, with a rating of {rating}."
             ),
             _ => format!("The player has waited {seconds} s for an opponent."),
         };
         match self.rating_difference_max {
             Some(most) => {
-                text += &format!(" The opponent's rating may be up to {most} away now.");
+                text += &format!(" The opponent's rating may currently differ by up to {most}.");
             }
-            None if self.is_by_rating => text += " The opponent may have any rating by now.",
+            None if self.is_by_rating => text += " The opponent may now have any rating.",
             None => {}
         }
         match self.others {
             0 => {}
-            1 => text += " One other player waits there.",
-            others => text += &format!(" {others} others wait there."),
+            1 => text += " One other player is in this queue.",
+            others => text += &format!(" {others} other players are in this queue."),
         }
         text + &format!(" No match yet: {}.", self.why)
     }
@@ -173,7 +174,7 @@ impl Waiting {
 }
 
 impl Reason {
-    /// What the machine says; `None`: no majority would let it do anything.
+    /// Converts the state machine's reason. `None` means that there is no quorum.
     fn of(why: Option<WhyWaits>) -> Self {
         let Some(why) = why else { return Self::NoMajority };
         match why {
@@ -190,28 +191,28 @@ impl Reason {
     }
 }
 
-/// Why there is no match yet: a part of a sentence, short enough for a table.
+/// Returns the reason as an English phrase that is short enough for a table.
 fn english(why: Option<WhyWaits>, now: LogTime) -> String {
-    let Some(why) = why else { return "no majority of the nodes answers".into() };
+    let Some(why) = why else { return "no majority of the nodes is reachable".into() };
     match why {
-        WhyWaits::Away => "the connection is lost; the place counts again with it".into(),
-        WhyWaits::Fights(_) => "a battle still goes on; a match comes after it".into(),
-        WhyWaits::NoPack => "there are no rules to play by: no pack is active".into(),
-        WhyWaits::TooManyBattles => "the cluster has as many battles as it can have".into(),
-        WhyWaits::Alone => "nobody else waits".into(),
-        WhyWaits::NobodyAllowed => "all others are blocked, or the same player".into(),
+        WhyWaits::Away => "disconnected; the ticket resumes on reconnect".into(),
+        WhyWaits::Fights(_) => "still in a battle; matching resumes when it ends".into(),
+        WhyWaits::NoPack => "no pack is active, so there are no rules to play with".into(),
+        WhyWaits::TooManyBattles => "the cluster has reached its battle limit".into(),
+        WhyWaits::Alone => "no other player is waiting".into(),
+        WhyWaits::NobodyAllowed => "all other tickets are blocked or the player's own".into(),
         WhyWaits::FoughtJustNow { until } => {
-            format!("the only opponent was the last one, too; again in {} s", seconds(until, now))
+            format!("the only opponent is the previous one; rematch in {} s", seconds(until, now))
         }
         WhyWaits::TooFarApart { difference, until } => {
             let seconds = seconds(until, now);
-            format!("the nearest rating is {difference} away; one fits in {seconds} s")
+            format!("closest rating is {difference} away; match possible in {seconds} s")
         }
-        WhyWaits::Now => "another player is there: the battle begins now".into(),
+        WhyWaits::Now => "an opponent was found; the battle is starting".into(),
     }
 }
 
-/// The same for players.
+/// Returns the reason in Chinese, for players.
 fn chinese(why: Option<WhyWaits>, now: LogTime) -> String {
     let Some(why) = why else { return "集群暂时不可用，恢复后继续匹配".into() };
     match why {
@@ -231,12 +232,12 @@ fn chinese(why: Option<WhyWaits>, now: LogTime) -> String {
     }
 }
 
-/// Whole seconds until then, rounded up.
+/// Returns the seconds from `now` to `until`, rounded up.
 fn seconds(until: LogTime, now: LogTime) -> u64 {
     until.ms_since(now).div_ceil(1_000)
 }
 
-/// The same where all wait in one queue: why, and how many others can be paired.
+/// For the single queue, returns the reason and the number of other tickets that can be paired.
 fn of_all(machine: &Machine, ticket: &TicketView<'_>) -> (WhyWaits, usize) {
     let fight = |ticket: &TicketView<'_>| machine.live_seat_of(ticket.session);
     let others = machine.queue().take(LOOK_MAX).filter(|other| other.session != ticket.session);
