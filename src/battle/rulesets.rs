@@ -1,9 +1,9 @@
-//! Rule sets: under which conditions players meet. Each has a queue of its own, its clocks, its way to pair and to rate
-//! players, and says which teams it takes.
+//! Rule sets: the conditions under which players are matched. Each has its own queue, clocks, pairing method, rating
+//! system and team restrictions.
 //!
-//! A rule set is a file that anybody can write (`file.rs`). The two that clients know are built in; a pack brings more, or
-//! takes the place of those (`folder.rs`). Battles never ask for one: what they need of it is in the log, beginning with the
-//! ticket of a player who queues.
+//! A rule set is defined by a TOML file (`file.rs`). The two that clients know are built in. A pack can add more or
+//! override them (`folder.rs`). Battles do not depend on a rule set lookup: what they need from it is in the Raft log,
+//! starting with the ticket of a player who queues.
 
 mod file;
 pub(crate) mod folder;
@@ -24,29 +24,29 @@ use self::team::TeamRules;
 use super::pack::{Pack, PackError};
 use super::team::Team;
 
-/// What clients say who have no rule set to name.
+/// Id that clients send to request the default rule set.
 const STANDARD: &str = "standard";
 
 static BUILT_IN: LazyLock<[Arc<RuleSet>; 2]> = LazyLock::new(|| {
     [include_str!("rulesets/casual.toml"), include_str!("rulesets/competitive.toml")].map(|text| {
         let said = file::read(text).map_err(|wrong| wrong.reason);
-        let rule_set = said.expect("a test reads the built-in rule sets").rule_set;
+        let rule_set = said.expect("the built-in rule sets are validated by a test").rule_set;
         Arc::new(RuleSet { is_built_in: true, ..rule_set })
     })
 });
 
-/// Under which conditions players meet.
+/// Conditions under which players are matched.
 #[derive(Clone, Debug)]
 pub struct RuleSet {
-    /// For people.
+    /// Display name.
     pub name: String,
-    /// For people.
+    /// Human-readable description.
     pub description: String,
-    /// The file's own version, for people.
+    /// Human-readable version of the file.
     pub version: String,
-    /// Who wrote it.
+    /// Author of the file.
     pub author: String,
-    /// Free words.
+    /// Free-form tags.
     pub tags: Vec<String>,
     line: Line,
     clocks: Clocks,
@@ -57,37 +57,37 @@ pub struct RuleSet {
 }
 
 impl RuleSet {
-    /// How clients name it.
+    /// Returns the id that clients use.
     pub fn id(&self) -> &str {
         self.line.rule_set.as_str()
     }
 
-    /// What the log needs to know of it.
+    /// Returns the queue configuration that goes into the Raft log.
     pub fn line(&self) -> Line {
         self.line.clone()
     }
 
-    /// The clocks of its battles.
+    /// Returns the time limits of its battles.
     pub fn clocks(&self) -> Clocks {
         self.clocks
     }
 
-    /// What a studio's rules receive of it: its id and the table `[settings]`.
+    /// Returns what scripted rules receive: the id and the `[settings]` table.
     pub fn for_rules(&self) -> Json {
         json!({"id": self.id(), "settings": self.settings.0})
     }
 
-    /// Whether its file has a table `[team]`.
+    /// Whether its file has a `[team]` table.
     pub fn has_team_rules(&self) -> bool {
         self.has_team_rules
     }
 
-    /// Whether it comes with the server, and not with a pack.
+    /// Whether it is built into the server instead of coming from a pack.
     pub fn is_built_in(&self) -> bool {
         self.is_built_in
     }
 
-    /// Which ratings meet, if players are paired by rating.
+    /// Returns the rating window, if players are paired by rating.
     pub fn window(&self) -> Option<Window> {
         match self.line.pairing {
             Pairing::FirstCome => None,
@@ -95,41 +95,41 @@ impl RuleSet {
         }
     }
 
-    /// Its rules as sentences for people.
+    /// Returns human-readable descriptions of its restrictions.
     pub fn described(&self) -> Vec<String> {
         let mut rules = self.team.described();
         let Clocks { turn_s, total_s, .. } = self.clocks;
-        rules.push(format!("Time: {turn_s} s for a choice, {total_s} s for all in a battle"));
+        rules.push(format!("Time: {turn_s} s per choice, {total_s} s in total per battle"));
         if self.line.battles_at_once > 0 {
             rules.push(format!("Battles at a time: {}", self.line.battles_at_once));
         }
         rules
     }
 
-    /// All that is wrong with a team of pets, the first thing first. Without a pack its species are not looked at.
+    /// Returns all violations in a team of pets, in check order. Without a pack, species-specific checks are skipped.
     pub fn complaints(&self, team: &Team, pack: Option<&Pack>) -> Vec<Complaint> {
         self.team.complaints(team, pack)
     }
 }
 
-/// The rule sets of a pack; there is always one.
+/// The rule sets of a pack. Never empty.
 #[derive(Clone, Debug)]
 pub struct RuleSets {
-    /// By id.
+    /// Sorted by id.
     all: Vec<Arc<RuleSet>>,
-    /// For whoever names none of them.
+    /// Used when a client requests no rule set or an unknown one.
     default: Arc<RuleSet>,
 }
 
 impl Default for RuleSets {
-    /// The built-in ones.
+    /// Returns the built-in rule sets.
     fn default() -> Self {
         Self { all: BUILT_IN.to_vec(), default: BUILT_IN[0].clone() }
     }
 }
 
 impl RuleSets {
-    /// Those of a pack that brings these files, with the built-in ones whose ids it leaves free.
+    /// Parses a pack's rule set files, and adds the built-in rule sets that they do not override.
     pub fn of_pack(files: &Files) -> Result<Self, PackError> {
         let mut found = Self::default();
         let mut files_by_id: BTreeMap<String, &str> = BTreeMap::new();
@@ -143,10 +143,10 @@ impl RuleSets {
                 Err(wrong) => return refuse(wrong.line, wrong.reason),
             };
             if let Some(other) = files_by_id.insert(rule_set.id().to_owned(), name) {
-                return refuse(None, format!("{other} has the id `{}`, too", rule_set.id()));
+                return refuse(None, format!("{other} also has the id `{}`", rule_set.id()));
             }
             if is_default && let Some(other) = default_file.replace(name) {
-                return refuse(None, format!("{other} is the default, too"));
+                return refuse(None, format!("{other} is also marked as the default"));
             }
             let rule_set = Arc::new(rule_set);
             if is_default || default_file.is_none() && rule_set.id() == found.default.id() {
@@ -160,12 +160,13 @@ impl RuleSets {
         Ok(found)
     }
 
-    /// The rule set that a client means. One that names none, or none of these, gets the default.
+    /// Returns the rule set with this id, or the default if the id is missing or unknown.
     pub fn of(&self, id: Option<&str>) -> &RuleSet {
         id.and_then(|id| self.get(id)).unwrap_or(&self.default)
     }
 
-    /// What a client asks for with this `ruleSetId`. `is_wrapped`: its payload is that of clients with rule sets.
+    /// Interprets a client's `ruleSetId`. `is_wrapped` is whether the payload has the wrapped format of clients that
+    /// support rule sets.
     pub fn choice(&self, id: Option<&str>, is_wrapped: bool) -> RuleSetChoice {
         match id.and_then(|id| self.get(id)) {
             Some(named) => RuleSetChoice::Named(named.line.rule_set.clone()),
@@ -174,7 +175,7 @@ impl RuleSets {
         }
     }
 
-    /// The rule set that a choice means in this pack, or the id that the pack lacks.
+    /// Resolves a choice in this pack. The error is the id that the pack lacks.
     pub fn chosen(&self, choice: &RuleSetChoice) -> Result<&Arc<RuleSet>, RuleSetId> {
         match choice {
             RuleSetChoice::Legacy | RuleSetChoice::Default => Ok(&self.default),
@@ -184,12 +185,12 @@ impl RuleSets {
         }
     }
 
-    /// The rule set with this id.
+    /// Returns the rule set with this id.
     pub fn get(&self, id: &str) -> Option<&RuleSet> {
         self.iter().find(|rule_set| rule_set.id() == id)
     }
 
-    /// All of them, by id.
+    /// Returns all rule sets, sorted by id.
     pub fn iter(&self) -> impl Iterator<Item = &RuleSet> {
         self.all.iter().map(|rule_set| &**rule_set)
     }

@@ -1,8 +1,8 @@
-//! Schemas of what clients and server say to each other about battles, for the published documents.
+//! Schemas of battle messages between clients and the server, for the published API documents.
 //!
-//! What the server sends is described by the types that are serialized. What clients send is read by
-//! hand, so that every mistake gets the contract's message; those forms are described here, and a test
-//! compares them with the readers ([`super::team`], [`super::selection`]).
+//! Server messages are described by the types that are serialised. Client payloads are parsed by hand, so that each
+//! error gets the contract's message. Their schemas are defined here, and a test checks them against the parsers
+//! ([`super::team`], [`super::selection`]).
 
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -16,45 +16,45 @@ use super::team::{Gender, Nature};
 /// An id of 21 characters.
 #[derive(ToSchema)]
 #[schema(title = "NanoId", pattern = "^[A-Za-z0-9_-]{21}$")]
-#[expect(dead_code, reason = "describes a type of another crate")]
+#[expect(dead_code, reason = "only describes a type from another crate")]
 pub struct NanoIdText(String);
 
-/// A team as `joinMatchmaking` takes it, bare.
+/// A team in the unwrapped form accepted by `joinMatchmaking`.
 #[derive(ToSchema)]
 #[schema(as = PlayerSchema)]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "schema only; the payload is parsed by hand")]
 pub(crate) struct TeamForm {
-    /// Shown to the opponent.
+    /// Name shown to the opponent.
     #[schema(min_length = 1, max_length = 64)]
     name: String,
-    /// The connected player.
+    /// Id of the connected player.
     #[schema(value_type = NanoIdText)]
     id: String,
-    /// The first one starts the battle.
+    /// The pets. The first one starts the battle.
     #[schema(min_items = 1, max_items = 6)]
     team: Vec<PetForm>,
 }
 
-/// A team as `joinMatchmaking` takes it, wrapped by newer clients.
+/// A team in the wrapped form that newer clients send to `joinMatchmaking`.
 #[derive(ToSchema)]
 #[schema(as = WrappedPlayerSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "schema only; the payload is parsed by hand")]
 pub(crate) struct WrappedForm {
     player_schema: TeamForm,
-    /// Of no effect: there is one rule set.
+    /// Id of the rule set. The default rule set applies if it is absent or unknown.
     #[schema(nullable = false)]
     rule_set_id: Option<String>,
 }
 
-/// One pet of a team. Its effort values are at most 510 together.
+/// A pet in a team. Its effort values must total at most 510.
 #[derive(ToSchema)]
 #[schema(as = PetSchema)]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "schema only; the payload is parsed by hand")]
 struct PetForm {
     #[schema(min_length = 1, max_length = 64)]
     name: String,
-    /// Drawn where it is missing or taken by another pet of the team.
+    /// Generated if it is missing or already used by another pet of the team.
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     id: Option<String>,
     #[schema(pattern = "^pet_")]
@@ -74,7 +74,7 @@ struct PetForm {
     height: Option<f64>,
     #[schema(nullable = false)]
     weight: Option<f64>,
-    /// Instead of the computed value.
+    /// Overrides the computed maximum HP.
     #[schema(nullable = false, minimum = 1, maximum = 1_000_000_000)]
     #[schema(rename = "maxHp")]
     max_hp: Option<u32>,
@@ -101,20 +101,20 @@ fn points(max: u32) -> Object {
         .build()
 }
 
-/// A choice. No other keys are taken.
+/// A player's choice. Extra keys are rejected.
 #[derive(Serialize, ToSchema)]
 #[schema(as = PlayerSelection)]
 #[serde(tag = "type", rename_all = "kebab-case")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "schema only; the payload is parsed by hand")]
 pub(crate) enum SelectionForm {
-    /// Use a skill by its instance id. The skill's own target counts.
+    /// Use a skill, given by its instance id. The skill's own target applies.
     UseSkill {
         #[schema(value_type = NanoIdText)]
         player: String,
         skill: String,
         target: Target,
     },
-    /// Bring a pet in.
+    /// Switch a pet in.
     SwitchPet {
         #[schema(value_type = NanoIdText)]
         player: String,
@@ -133,7 +133,7 @@ pub(crate) enum SelectionForm {
     },
 }
 
-/// [`SelectionForm`], which takes no other keys.
+/// Returns the schema of [`SelectionForm`], with extra keys forbidden.
 pub(crate) fn selection() -> Value {
     let mut schema = serde_json::to_value(SelectionForm::schema()).unwrap_or_default();
     for kind in schema["oneOf"].as_array_mut().into_iter().flatten() {
@@ -142,7 +142,7 @@ pub(crate) fn selection() -> Value {
     schema
 }
 
-/// `battleEvent`: for each type the data that come with it.
+/// Returns the schema of `battleEvent`, with one variant per event type.
 pub(crate) fn battle_message() -> Value {
     let data = serde_json::to_value(Event::schema()).unwrap_or_default();
     let variants = data["oneOf"].as_array().into_iter().flatten();
@@ -154,7 +154,7 @@ pub(crate) fn battle_message() -> Value {
             "required": ["type", "sequenceId", "battleId", "data"],
             "properties": {
                 "type": {"const": data["title"]},
-                "sequenceId": {"type": "integer", "minimum": 0, "description": "Dense from 0 in each battle."},
+                "sequenceId": {"type": "integer", "minimum": 0, "description": "Consecutive from 0 within each battle."},
                 "battleId": {"$ref": "#/components/schemas/NanoIdText"},
                 "data": data,
                 "stateDelta": {"$ref": "#/components/schemas/StateDelta"},
@@ -162,7 +162,7 @@ pub(crate) fn battle_message() -> Value {
         });
         if data["title"] == "BATTLE_END" {
             let description =
-                "The true reason where `data.reason` only has the nearest word: `disconnect`.";
+                "The actual reason, `disconnect`, when `data.reason` only holds the closest standard value.";
             message["properties"]["endReason"] =
                 json!({"type": "string", "description": description});
         }

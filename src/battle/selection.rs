@@ -1,8 +1,9 @@
-//! Choices as clients send them (contract 5.2), as the log keeps them, and as clients are offered them.
+//! Conversion of choices between the form that clients send (contract 5.2), the form in the Raft log, and the form
+//! offered to clients.
 //!
-//! The payload is strict: a missing, wrong or extra key is a failure, and so is a `player` other than
-//! the socket's. What passes is kept in the log as canonical JSON without the player, because the
-//! input's seat says whose choice it is. Whether a choice is legal is the battle's business.
+//! Parsing is strict: a missing, invalid or extra key is an error, as is a `player` other than the socket's. A valid
+//! choice is stored in the Raft log as canonical JSON without the player, which the input's seat identifies. The battle
+//! decides whether a choice is legal.
 
 use serde::ser::Error as _;
 use serde::{Serialize, Serializer};
@@ -13,30 +14,30 @@ use serverv2_machine::{NanoId, PlayerId};
 
 use super::engine::{Selection, Target};
 
-/// Why a payload is no choice of this player; clients get `INVALID_SELECTION_DATA` for all of them.
+/// Error returned for an invalid selection payload. Clients get `INVALID_SELECTION_DATA` for every variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SelectionError {
     /// Not a JSON object.
-    #[error("a selection is an object")]
+    #[error("a selection must be an object")]
     NotAnObject,
-    /// `type` is missing or none of the known ones.
-    #[error("unknown type of selection")]
+    /// `type` is missing or unknown.
+    #[error("unknown selection type")]
     UnknownType,
-    /// A key is missing, has the wrong type or a value that can't be.
-    #[error("`{0}` is missing or wrong")]
+    /// A key is missing, or has an invalid type or value.
+    #[error("`{0}` is missing or invalid")]
     BadField(&'static str),
-    /// There is a key that doesn't belong to this type.
-    #[error("a selection has no other keys")]
+    /// A key does not belong to this selection type.
+    #[error("the selection has an unexpected key")]
     ExtraKey,
     /// `player` is a well-formed id, but not the socket's player.
-    #[error("the selection names another player")]
+    #[error("the selection is for another player")]
     ForeignPlayer,
-    /// Longer than the log takes.
-    #[error("a selection has at most {SELECTION_BYTES_MAX} bytes")]
+    /// The selection exceeds the size limit of the Raft log.
+    #[error("a selection must be at most {SELECTION_BYTES_MAX} bytes")]
     TooLong,
 }
 
-/// Reads a client's payload; `player` is whom the socket belongs to.
+/// Parses a client's payload. `player` is the socket's player.
 pub fn parse(payload: &Value, player: PlayerId) -> Result<Selection, SelectionError> {
     let object = payload.as_object().ok_or(SelectionError::NotAnObject)?;
     let (selection, keys) = match object.get("type").and_then(Value::as_str) {
@@ -60,7 +61,7 @@ pub fn parse(payload: &Value, player: PlayerId) -> Result<Selection, SelectionEr
     };
     let named: PlayerId =
         text(object, "player")?.parse().map_err(|_| SelectionError::BadField("player"))?;
-    // Every known key was found above, so a larger object has one that is not known.
+    // Every expected key was found above, so a larger object has an unknown one.
     if object.len() != keys {
         return Err(SelectionError::ExtraKey);
     }
@@ -78,15 +79,15 @@ fn text<'a>(object: &'a Map<String, Value>, key: &'static str) -> Result<&'a str
 }
 
 impl Selection {
-    /// The canonical text that the log keeps.
+    /// Returns the canonical text stored in the Raft log.
     pub fn to_log(&self) -> String {
         match self {
             Self::Own(text) => text.to_string(),
-            pets => serde_json::to_string(pets).expect("a selection has only texts"),
+            pets => serde_json::to_string(pets).expect("a selection contains only strings"),
         }
     }
 
-    /// A client's payload to a battle by a studio's own rules, which will say whether it was offered.
+    /// Wraps a client's payload for a scripted battle. The rules decide later whether it is a valid choice.
     pub fn own(payload: &Value) -> Result<Self, SelectionError> {
         let text = payload.to_string();
         if text.len() > SELECTION_BYTES_MAX {
@@ -95,18 +96,19 @@ impl Selection {
         Ok(Self::Own(text.into()))
     }
 
-    /// The choice in a log entry; `None` if this version doesn't know it, which counts as not legal.
+    /// Parses the choice in a Raft log entry. Returns `None` if this version does not recognise it, which makes it
+    /// illegal.
     pub fn from_log(text: &str) -> Option<Self> {
         serde_json::from_str(text).ok()
     }
 
-    /// The choice as `getAvailableSelection` lists it.
+    /// Returns the choice in the form listed by `getAvailableSelection`.
     pub fn on_wire(&self, player: PlayerId) -> OnWire<'_> {
         OnWire { selection: self, player }
     }
 }
 
-/// A choice together with whose it is, as clients read it. A studio's own rules say all of it themselves.
+/// A choice with its player, in the form sent to clients. Choices of scripted rules are sent unchanged.
 #[derive(Clone, Copy, Debug)]
 pub struct OnWire<'a> {
     selection: &'a Selection,

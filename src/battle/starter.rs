@@ -1,4 +1,4 @@
-//! Ready-made teams of the starter pack, for the demo and for tests.
+//! Sample teams from the starter pack, for the demo and for tests.
 
 use std::sync::LazyLock;
 
@@ -8,16 +8,16 @@ use serverv2_machine::PlayerId;
 use super::pack::Pack;
 use super::team::{Gender, PETS_MAX, SKILLS_MAX};
 
-/// Pets of a sample team.
+/// Number of pets in a sample team.
 const PETS: usize = 3;
 
-/// A valid team payload of this player. Different variants bring different pets.
+/// Returns a valid team payload for this player. Each variant has different pets.
 pub fn sample_team(player: PlayerId, name: &str, variant: usize) -> Value {
     static STARTER: LazyLock<Pack> = LazyLock::new(Pack::starter);
     sample_team_from(&STARTER, player, name, variant, PETS)
 }
 
-/// The same with as many pets as asked for (1 to 6), from a pack that is already loaded.
+/// Like `sample_team`, but with 1 to 6 pets from an already loaded pack.
 pub fn sample_team_from(
     pack: &Pack,
     player: PlayerId,
@@ -28,7 +28,7 @@ pub fn sample_team_from(
     const NATURES: [&str; 5] = ["Hardy", "Adamant", "Modest", "Jolly", "Calm"];
     let species: Vec<_> = pack.all_species().collect();
     let pets = (0..pets.clamp(1, PETS_MAX)).map(|place| {
-        // Coprime with the number of species of the starter pack, so that a team has no twins.
+        // The step is coprime with the starter pack's number of species, so a team has no duplicates.
         let species = species[(variant + place * 5) % species.len()];
         let mut pet = json!({
             "name": species.id.trim_start_matches("pet_"),

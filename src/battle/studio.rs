@@ -1,8 +1,9 @@
-//! Battles by a studio's own rules: JavaScript that a pack brings (docs/rules).
+//! Battles with scripted rules: JavaScript supplied by a pack (docs/rules).
 //!
-//! The crate `rules` plays them, in processes of their own. Here they become an engine like the built-in one: it keeps the
-//! clocks, offers the choices, and tells what clients of any game need to know (`battle.rs`). `pack.rs` reads them from
-//! folders, and packs them for the log, by which they reach nodes that lack them.
+//! The `rules` crate runs the scripts in separate processes. This module wraps them in an engine like the built-in one,
+//! which runs the clocks, offers the choices, and sends the messages that clients of any game need (`battle.rs`).
+//! `pack.rs` loads scripted rules from directories and encodes them for the Raft log, through which they reach nodes
+//! that lack them.
 
 mod battle;
 mod diary;
@@ -21,24 +22,25 @@ use super::engine::{Battle, BattleEngine, SetupError};
 use super::rulesets::{RuleSet, RuleSets};
 use super::team::gate::{Samples, TeamFormat};
 
-/// The argument by which this program becomes an interpreter of rules.
+/// Command-line argument that runs this program as a rules interpreter.
 pub const RUNNER: &str = "rules-runner";
 
 static LAUNCH: OnceLock<Launch> = OnceLock::new();
 
-/// Says that this program knows [`RUNNER`]; otherwise rules run in threads of it.
+/// Runs rules in child processes. Only call this in a program that handles [`RUNNER`]. By default, rules run in
+/// threads.
 pub fn run_in_processes() {
-    // The program as it was started, also when its file has been replaced meanwhile.
+    // This path refers to the running executable, even if its file has been replaced.
     let program = PathBuf::from("/proc/self/exe");
     LAUNCH.get_or_init(|| Launch::Process(program, vec![RUNNER.to_owned()]));
 }
 
-/// How interpreters are started here.
+/// Returns how interpreters are started in this process.
 pub fn launch() -> Launch {
     LAUNCH.get().cloned().unwrap_or(Launch::Thread)
 }
 
-/// Makes battles of one bundle.
+/// Engine that creates battles for one bundle of scripted rules.
 pub struct StudioEngine {
     pool: Arc<Pool>,
     reference: PackRef,
@@ -47,44 +49,44 @@ pub struct StudioEngine {
 }
 
 impl StudioEngine {
-    /// Loads the rules in a first interpreter.
+    /// Creates an engine and loads the rules into its first interpreter.
     pub fn new(bundle: Arc<Bundle>) -> Result<Self, Fault> {
         let reference = reference(&bundle);
         let rule_sets = RuleSets::of_pack(&bundle.rule_sets).unwrap_or_else(|error| {
-            // Whoever stored them could read them.
-            tracing::warn!(%reference, %error, "rule sets can't be read, so the built-in ones count");
+            // The node that stored the rule sets was able to parse them.
+            tracing::warn!(%reference, %error, "cannot parse the rule sets; using the built-in ones");
             RuleSets::default()
         });
         let pool = Pool::new(launch(), bundle, Limits::default())?;
         for warning in &pool.about().warnings {
-            tracing::warn!(%reference, warning, "the rules probably have a mistake");
+            tracing::warn!(%reference, warning, "the rules probably contain a mistake");
         }
         let samples = Samples::of(&pool.about().teams);
         Ok(Self { pool, reference, rule_sets, samples })
     }
 
-    /// What battles of this engine are pinned to.
+    /// Returns the pack reference to which this engine's battles are pinned.
     pub fn reference(&self) -> &PackRef {
         &self.reference
     }
 
-    /// The rules.
+    /// Returns the rules bundle.
     pub fn bundle(&self) -> &Arc<Bundle> {
         self.pool.bundle()
     }
 
-    /// Whether no battle is played with it.
+    /// Whether no battle is using this engine.
     pub fn is_idle(&self) -> bool {
         Arc::strong_count(&self.pool) == 1
     }
 }
 
-/// What battles with these rules are pinned to.
+/// Returns the pack reference to which battles with these rules are pinned.
 pub fn reference(bundle: &Bundle) -> PackRef {
     PackRef { engine: ENGINE.into(), digest: Digest(bundle.digest()) }
 }
 
-/// A bundle's rule sets as its rules get them, the default one first.
+/// Returns a bundle's rule sets in the form passed to its rules, the default one first.
 pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
     let all = RuleSets::of_pack(&bundle.rule_sets).unwrap_or_default();
     let default = all.of(None);
@@ -92,7 +94,7 @@ pub fn rule_sets(bundle: &Bundle) -> Vec<Json> {
     std::iter::once(default).chain(others).map(RuleSet::for_rules).collect()
 }
 
-/// A failure of the rules as people read it: what, and where in the author's own files.
+/// Formats a rules error with a stack trace that points into the author's source files.
 pub fn described(fault: &Fault, bundle: &Bundle) -> String {
     let stack = match fault {
         Fault::Thrown { stack, .. } => stack.as_str(),
@@ -131,7 +133,7 @@ impl BattleEngine for StudioEngine {
 
     fn init(&self, setup: &BattleSetup) -> Result<Box<dyn Battle>, SetupError> {
         if setup.pack != self.reference {
-            return Err(SetupError(format!("{} is not {}", self.reference, setup.pack)));
+            return Err(SetupError(format!("the engine's pack is {}, but the battle needs {}", self.reference, setup.pack)));
         }
         Ok(Box::new(StudioBattle::new(&self.pool, setup)?))
     }

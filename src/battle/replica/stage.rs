@@ -1,9 +1,10 @@
-//! Who watches a battle here, and what each was told last: the part of a replica that the engine calls back.
+//! Fans a replica's messages out to its local viewers, and tracks what each has received. This is the sink that the
+//! engine calls.
 //!
-//! Clients count their clocks on by themselves, so a player is told of his own only when they jump. And some pages don't
-//! recover from a lost connection: they play no message any more until they are loaded anew. A player who came back and
-//! whose page has not said `ready` since is therefore shown the whole state whenever somebody is asked to choose. He sees
-//! no animations, but he can play on.
+//! Clients count their clocks down locally, so a player is only sent their clocks when these deviate from that
+//! countdown. Some web clients do not recover from a lost connection, and process no messages until they are reloaded.
+//! A player who has reconnected and not sent `ready` since is therefore sent the full state whenever a player is
+//! prompted to choose. They see no animations, but can keep playing.
 
 use std::collections::VecDeque;
 use std::slice;
@@ -20,68 +21,68 @@ use super::super::message::{self, Message, What};
 use super::super::view::View;
 use super::{Audience, OnMessage, of_seat};
 
-/// Least time between two whole states for one page, milliseconds. The page ignores a state until 1 s after it has handled
-/// the last one, which takes it three round trips.
+/// Minimum interval between two full states for one client, in milliseconds. The client ignores a state until 1 s after
+/// it has handled the previous one, which takes three round trips.
 const SHOW_AGAIN_MS: u64 = 1_500;
-/// Ends of skills that are remembered, one for each pet; the oldest is forgotten.
+/// Maximum number of stored skill end messages, one per pet. The oldest is evicted first.
 const SKILL_ENDS_MAX: usize = 12;
 
 struct Observer {
     viewer: Viewer,
     tell: OnMessage,
-    /// What it was told last; `None` before the first message of the battle.
+    /// The last view sent, or `None` before the battle's first message.
     seen: Option<View>,
 }
 
 struct Viewpoint {
     audience: Arc<dyn Audience>,
-    /// What this viewer's client holds; `None` before the first message of the battle.
+    /// The view that the client has, or `None` before the battle's first message.
     seen: Option<View>,
-    /// How many messages of the battle that contains.
+    /// Number of the battle's messages that this view reflects.
     told: u64,
-    /// Number of the last input of which it knows all.
+    /// Number of the last input that has been fully sent to the client.
     heard: u32,
-    /// His clocks as he was told of them last.
+    /// The player's clocks as last sent.
     clock: Option<ClockSnapshot>,
-    /// Set from a return until the page says `ready`.
+    /// Set from a reconnect until the client sends `ready`.
     frozen: Option<Frozen>,
 }
 
-/// A page that may play no messages.
+/// State of a client that may not be processing messages.
 struct Frozen {
-    /// When it was shown a whole state.
+    /// Time at which the full state was last sent.
     shown: LogTime,
-    /// Somebody was asked to choose since.
+    /// Whether a player has been prompted since then.
     behind: bool,
 }
 
-/// See the module's text.
+/// Sink that digests a replica's messages and sends them to the attached sockets and the observer.
 #[derive(Default)]
 pub(super) struct Stage {
     viewpoints: [Option<Viewpoint>; 2],
     observer: Option<Observer>,
     events: Sha256,
     messages: u64,
-    /// Of each pet the last one, oldest first; at most [`SKILL_ENDS_MAX`].
+    /// The last skill end message of each pet, oldest first. At most [`SKILL_ENDS_MAX`].
     skill_ends: VecDeque<Message>,
-    /// Why the server ends the battle, once it does.
+    /// The actual end reason, set when the server ends the battle.
     true_end: Option<TrueEnd>,
 }
 
-/// The part of a stage that belongs in a checkpoint.
+/// The part of the fan-out state that is stored in a checkpoint.
 #[derive(Serialize, Deserialize)]
 pub(super) struct SavedStage {
     events: Vec<u8>,
     messages: u64,
-    /// Number, battle id, data and audience of each.
+    /// Sequence id, battle id, data and recipients of each skill end message.
     skill_ends: Vec<(u64, NanoId, Arc<str>, message::Audience)>,
 }
 
 impl Viewpoint {
-    /// Tells the player of his clocks, unless his client shows the same by itself.
+    /// Sends the player their clocks, unless their client's countdown already matches.
     fn tell_clock(&mut self, clock: ClockSnapshot) {
         let shows_it = match &self.clock {
-            // Before the start there is nothing to count.
+            // The clocks are not running before the battle starts.
             None => clock.state == TimerPhase::Stopped,
             Some(told) => told.leads_to(&clock),
         };
@@ -93,7 +94,7 @@ impl Viewpoint {
 }
 
 impl Stage {
-    /// Of all messages so far.
+    /// Returns the digest of all messages so far.
     pub(super) fn digest(&self) -> Digest {
         Digest(self.events.clone().finalize().into())
     }
@@ -107,7 +108,7 @@ impl Stage {
         self.observer = None;
     }
 
-    /// Only scripted battles are saved.
+    /// Returns the state for a checkpoint. Only scripted battles have checkpoints.
     pub(super) fn save(&self) -> SavedStage {
         let saved = |end: &Message| match &end.event {
             What::Own { data, .. } => {
@@ -121,7 +122,7 @@ impl Stage {
 
     pub(super) fn load(&mut self, saved: SavedStage) -> Result<(), String> {
         let events = saved.events[..].try_into().ok().and_then(|it| Sha256::deserialize(it).ok());
-        self.events = events.ok_or("its digest can't be read")?;
+        self.events = events.ok_or("cannot decode the digest state")?;
         self.messages = saved.messages;
         let end = |(sequence_id, battle_id, data, audience)| {
             let event = What::Own { kind: "SKILL_USE_END".into(), data };
@@ -140,8 +141,8 @@ impl Stage {
         viewpoint.is_some_and(|viewpoint| viewpoint.audience.id() == socket)
     }
 
-    /// A socket watches from this seat from now on, behind the input of this number. `returned`: when it came back, and
-    /// both players' clocks then.
+    /// Attaches a socket to a seat, starting after input number `heard`. For a reconnect, `returned` holds its time and
+    /// both players' clocks.
     pub(super) fn attach(
         &mut self,
         (room, seat): (RoomId, Seat),
@@ -152,7 +153,7 @@ impl Stage {
     ) {
         let view = || state.look(Viewer::Player(seat));
         if let Some((_, clocks)) = &returned {
-            // A page keeps back what it is told from a skill's use to its end, which may have been lost.
+            // A client buffers messages from a skill's use until its end, and that end may have been lost.
             for end in self.skill_ends.iter().filter_map(|end| end.for_seat(seat, None)) {
                 audience.battle_event(&end);
             }
@@ -176,17 +177,17 @@ impl Stage {
         }
     }
 
-    /// Goes on where the other one stands, with the same viewers.
+    /// Takes over the other instance's sockets, along with what they have received.
     pub(super) fn stand_in_for(&mut self, other: &mut Self) {
         self.viewpoints = std::mem::take(&mut other.viewpoints);
     }
 
-    /// All that an input brought is told; these are the clocks behind it.
+    /// Called after all messages of an input have been sent, with the resulting clocks.
     pub(super) fn heard(&mut self, input: &NumberedInput, clocks: [ClockSnapshot; 2]) {
         for ((seat, viewpoint), clock) in
             Seat::BOTH.into_iter().zip(&mut self.viewpoints).zip(clocks)
         {
-            // Else it was told by the replica that this one stands in for.
+            // Skip sockets that already got this input from the replica that this one replaces.
             let Some(viewpoint) = viewpoint.as_mut().filter(|it| it.heard < input.number) else {
                 continue;
             };
@@ -198,7 +199,7 @@ impl Stage {
         }
     }
 
-    /// This socket's page has been loaded. `clock`: its player's, in a battle that runs.
+    /// Records that this socket's client has loaded the battle. `clock` is its player's clock if the battle is running.
     pub(super) fn loaded(&mut self, seat: Seat, page: &dyn Audience, clock: Option<ClockSnapshot>) {
         if let Some(clock) = &clock {
             page.clocks(slice::from_ref(clock));
@@ -210,7 +211,8 @@ impl Stage {
         }
     }
 
-    /// Shows the state to pages that may be frozen, if there is a choice to be made and they will look.
+    /// Resends the state to clients that may be frozen, if a player has been prompted and the minimum interval has
+    /// passed.
     pub(super) fn show_again(&mut self, room: RoomId, state: &dyn Visible, now: LogTime) {
         for (seat, viewpoint) in Seat::BOTH.into_iter().zip(&mut self.viewpoints) {
             let Some(viewpoint) = viewpoint else { continue };
@@ -224,7 +226,7 @@ impl Stage {
         }
     }
 
-    /// The pages that may be frozen.
+    /// Returns the clients that may be frozen.
     pub(super) fn frozen(&self) -> impl Iterator<Item = (Seat, &Arc<dyn Audience>)> {
         let viewpoints = Seat::BOTH.into_iter().zip(&self.viewpoints);
         viewpoints.filter_map(|(seat, viewpoint)| {
@@ -233,7 +235,7 @@ impl Stage {
         })
     }
 
-    /// Tells everyone that the room is over, and gives who that was.
+    /// Notifies all sockets that the room is closed, and returns their ids.
     pub(super) fn close(&mut self, room: RoomId) -> Vec<SocketId> {
         let viewpoints = self.viewpoints.iter_mut().filter_map(Option::take);
         let told = viewpoints.map(|viewpoint| {
@@ -243,14 +245,14 @@ impl Stage {
         told.collect()
     }
 
-    /// For tests: from here on the digest is that of another battle.
+    /// Makes all further digests diverge, for tests.
     #[cfg(feature = "failpoints")]
     pub(super) fn falsify(&mut self) {
         self.events.update(b"false");
     }
 
     fn remember_end(&mut self, end: Message) {
-        // It says nothing but whose skill it was.
+        // The event only identifies the pet, so this removes that pet's previous message.
         self.skill_ends.retain(|known| known.event != end.event);
         if self.skill_ends.len() == SKILL_ENDS_MAX {
             self.skill_ends.pop_front();
@@ -267,16 +269,16 @@ impl Sink for Stage {
     fn message(&mut self, mut message: Message, state: &dyn Visible) {
         self.messages += 1;
         let account = serde_json::to_vec(&message.on_wire(None))
-            .expect("messages have only texts and numbers");
+            .expect("messages contain only strings and numbers");
         self.events.update(account);
-        // After the digest, which must equal that of older builds.
+        // Applied after digesting, because the digest must match that of older builds.
         if let Some(end) = self.true_end {
             message.name_true_end(end);
         }
         for seat in Seat::BOTH {
             let Some(viewpoint) = &mut self.viewpoints[seat.index()] else { continue };
             if viewpoint.told >= self.messages {
-                // By the replica that this one stands in for.
+                // Already sent by the replica that this one replaces.
                 continue;
             }
             if message.for_seat(seat, None).is_none() {
@@ -293,7 +295,7 @@ impl Sink for Stage {
             if let Some(frozen) = &mut viewpoint.frozen {
                 frozen.behind |= message.event.asks();
             }
-            // As if the engine failed here: in the middle of an input, of which one player knows more.
+            // Simulates an engine failure in the middle of an input, when one player has received more than the other.
             #[cfg(feature = "failpoints")]
             fail::fail_point!("told");
         }

@@ -1,5 +1,4 @@
-//! Who comes to a battle in the middle, and replicas that stand in for others: one whole battle, cut at
-//! each of its inputs.
+//! Tests for joining a battle midway and for replacing a replica. Each splits one complete battle at every input.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,13 +18,13 @@ use crate::battle::message::OnWire;
 use crate::battle::patch::patch;
 use crate::battle::view::View;
 
-/// A client: its copy of the state after each message, by number.
+/// A test client. It stores its copy of the state after each message, by sequence id.
 struct Client {
     id: SocketId,
     copies: Mutex<Vec<(i64, Value)>>,
-    /// Ends of skills that it was told before the state from which it goes on.
+    /// Skill end messages received before the first full state.
     old: Mutex<Vec<Value>>,
-    /// All messages from there on.
+    /// All messages received after that.
     story: Mutex<Vec<Value>>,
     clocks: Mutex<Vec<ClockSnapshot>>,
 }
@@ -44,7 +43,7 @@ impl Client {
         self.copies.lock().clone()
     }
 
-    /// How often it was told its player's clocks, and what last.
+    /// Returns the number of clock updates received, and the last one.
     fn clocks(&self) -> (usize, Option<ClockSnapshot>) {
         let clocks = self.clocks.lock();
         (clocks.len(), clocks.last().cloned())
@@ -65,8 +64,8 @@ impl Audience for Client {
             return;
         }
         let (last, mut copy) = copies.last().cloned().unwrap_or_else(|| (-1, json!({})));
-        assert_eq!(number, last + 1, "none is missing and none comes twice");
-        // The first message brings everything.
+        assert_eq!(number, last + 1, "no message is missing or duplicated");
+        // The first message contains the whole state.
         copy = if number == 0 { json!({}) } else { copy };
         if let Some(delta) = message.get("stateDelta") {
             patch(&mut copy, delta);
@@ -78,7 +77,7 @@ impl Audience for Client {
     fn room_closed(&self, _: RoomId) {}
 
     fn clocks(&self, clocks: &[ClockSnapshot]) {
-        assert_eq!(clocks.len(), 1, "his own");
+        assert_eq!(clocks.len(), 1, "only the player's own clock");
         self.clocks.lock().extend_from_slice(clocks);
     }
 
@@ -104,18 +103,18 @@ fn replica_of(engines: &Engines, setup: BattleSetup) -> Replica {
     Replica::new("r".repeat(21).parse().unwrap(), Arc::new(setup), None, engine.as_ref()).unwrap()
 }
 
-/// Somebody does something every 300 ms.
+/// Returns the times of an input. Inputs are 300 ms apart.
 fn moment(number: u32) -> (LogTime, WallTime) {
     let ms = u64::from(number) * 300;
     (LogTime(ms), WallTime(1_000_000 + ms))
 }
 
-/// All inputs of a battle in which each player takes the first choice that is offered.
+/// Returns all inputs of a battle in which each player always takes the first available choice.
 fn whole_battle(engines: &Engines) -> Vec<NumberedInput> {
     played(replica(engines)).0
 }
 
-/// The same, with the replica that was played to its end.
+/// Plays such a battle on `replica`, and returns the inputs and the finished replica.
 fn played(mut replica: Replica) -> (Vec<NumberedInput>, Replica) {
     let mut inputs: Vec<NumberedInput> = Vec::new();
     let mut add = |replica: &mut Replica, input: Input| {
@@ -136,7 +135,7 @@ fn played(mut replica: Replica) -> (Vec<NumberedInput>, Replica) {
     (inputs, replica)
 }
 
-/// What a client knows that is there from the beginning to the end.
+/// Returns a client that was attached for all of `inputs`, and its replica.
 fn reference(engines: &Engines, inputs: &[NumberedInput]) -> (Arc<Client>, Replica) {
     let (mut replica, client) = (replica(engines), Client::new());
     replica.attach(Seat::A, client.clone(), None);
@@ -157,7 +156,7 @@ fn a_player_may_repeat_himself_only_so_often() {
     for _ in 0..SEAT_OPTIONAL_INPUTS_MAX {
         assert_eq!(ready(), [true; 2]);
     }
-    assert_eq!(ready(), [false, true], "the first time was none too many");
+    assert_eq!(ready(), [false, true], "the first ready input does not count towards the limit");
 }
 
 #[test]
@@ -171,14 +170,14 @@ fn who_returns_at_any_input_goes_on_to_the_same_states_message_by_message() {
         before.iter().for_each(|input| replica.consume(input).unwrap());
         let now = moment(u32::try_from(at).unwrap());
         replica.attach(Seat::A, client.clone(), Some(now));
-        // Whoever watches already is not told again.
+        // Attaching the same socket again sends nothing.
         replica.attach(Seat::A, client.clone(), Some(now));
         after.iter().for_each(|input| replica.consume(input).unwrap());
         let copies = client.copies();
-        assert_eq!(copies.last(), known.last(), "after a return at input {at}");
+        assert_eq!(copies.last(), known.last(), "after a reconnect at input {at}");
         for (number, copy) in copies.iter().filter(|(number, _)| *number >= 0) {
             let place = usize::try_from(*number).unwrap();
-            assert_eq!(*copy, known[place].1, "message {number} after a return at input {at}");
+            assert_eq!(*copy, known[place].1, "message {number} after a reconnect at input {at}");
         }
     }
 }
@@ -195,8 +194,8 @@ fn a_replica_that_stands_in_for_another_at_any_input_tells_nothing_twice_and_lea
         let mut fresh = replica(&engines);
         fresh.stand_in_for(&mut failing);
         inputs.iter().for_each(|input| fresh.consume(input).unwrap());
-        assert_eq!(client.copies(), known.copies(), "instead of one that failed behind input {at}");
-        assert_eq!(client.clocks(), known.clocks(), "instead of one that failed behind input {at}");
+        assert_eq!(client.copies(), known.copies(), "replacing a replica that failed after input {at}");
+        assert_eq!(client.clocks(), known.clocks(), "replacing a replica that failed after input {at}");
         assert_eq!(fresh.digest(), first.digest());
         assert_eq!(fresh.last_digest(), first.last_digest());
     }
@@ -229,10 +228,10 @@ fn who_returns_hears_first_how_the_last_skill_of_each_pet_ended_with_its_old_num
         let mut last: Vec<_> = last.into_values().collect();
         last.sort_by_key(|message| message["sequenceId"].as_i64());
         assert!(last.iter().all(|message| message.get("stateDelta").is_none()));
-        assert_eq!(*client.old.lock(), last, "after a return at input {at}");
+        assert_eq!(*client.old.lock(), last, "after a reconnect at input {at}");
         most = most.max(last.len());
     }
-    assert!(most > 2, "more than one pet of a side had its turn");
+    assert!(most > 2, "more than one pet of a side used a skill");
 }
 
 #[test]
@@ -254,7 +253,7 @@ fn a_client_that_counts_by_itself_shows_its_players_clocks_all_the_time() {
         }
         unchanged += usize::from(before == after);
     }
-    assert!(unchanged > 5, "nobody hears of the other one's choices");
+    assert!(unchanged > 5, "the opponent's choices cause no clock updates");
 }
 
 #[test]
@@ -266,7 +265,7 @@ fn who_has_not_said_to_be_ready_since_he_came_back_is_shown_the_state_whenever_s
     let (before, after) = inputs.split_at(4);
     before.iter().for_each(|input| replica.consume(input).unwrap());
     replica.attach(Seat::A, client.clone(), Some(moment(4)));
-    // Whole states come without a message.
+    // A full state adds a copy without a message.
     let states = |client: &Client| client.copies().len() - client.story.lock().len();
     let mut shown = vec![moment(4).0];
     for input in after {
@@ -291,7 +290,7 @@ fn who_has_not_said_to_be_ready_since_he_came_back_is_shown_the_state_whenever_s
     let (now, wall) = moment(replica.last_input());
     let (told, _) = client.clocks();
     replica.loaded(Seat::A, client.as_ref(), now, wall);
-    assert_eq!(client.clocks().0, told + 1, "a page that was loaded has no clock");
+    assert_eq!(client.clocks().0, told + 1, "a reloaded client is sent its clock");
     let states_before = states(&client);
     for input in after {
         replica.consume(input).unwrap();

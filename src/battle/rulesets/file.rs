@@ -1,5 +1,5 @@
-//! A rule set as somebody writes it: TOML with few words, all of which may be left out but the id. What is left out is as in
-//! the casual set that is built in.
+//! The rule set file format: TOML in which every key except `id` is optional. Defaults are those of the built-in casual
+//! rule set.
 
 use serde::Deserialize;
 use serverv2_machine::{Clocks, Line, Pairing, RatingSystem, RuleSetId, Window};
@@ -10,14 +10,14 @@ use super::team::TeamRules;
 use super::{RuleSet, STANDARD};
 use crate::text;
 
-/// What a file says.
+/// A parsed rule set file.
 pub(super) struct Said {
     pub(super) rule_set: RuleSet,
-    /// It is for clients that name none.
+    /// Whether the rule set is used for clients that request none.
     pub(super) is_default: bool,
 }
 
-/// Why it can't be taken.
+/// Error returned for an invalid rule set file.
 pub(super) struct Wrong {
     pub(super) line: Option<u64>,
     pub(super) reason: String,
@@ -63,9 +63,9 @@ impl TryFrom<String> for Id {
 
     fn try_from(text: String) -> Result<Self, String> {
         if text == STANDARD {
-            return Err(format!("`{STANDARD}` means the default rule set: take another id"));
+            return Err(format!("`{STANDARD}` is reserved for the default rule set: choose another id"));
         }
-        let wrong = |_| "an id has 1 to 64 letters, digits, `_`, `-` and `.`".to_owned();
+        let wrong = |_| "an id must have 1 to 64 letters, digits, `_`, `-` or `.`".to_owned();
         text.parse().map(Self).map_err(wrong)
     }
 }
@@ -81,7 +81,7 @@ enum WrittenRating {
     None,
 }
 
-/// The table `[clocks]`, in seconds.
+/// The `[clocks]` table, in seconds.
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct WrittenClocks {
@@ -132,7 +132,7 @@ enum By {
     Rating,
 }
 
-/// The table `[pairing]`.
+/// The `[pairing]` table.
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct WrittenPairing {
@@ -163,7 +163,7 @@ impl TryFrom<WrittenPairing> for WhoMeetsWhom {
                 && more_each_second.is_none()
                 && most.is_none()
                 && anybody_after.is_none();
-            let wrong = "only pairing with `by = \"rating\"` has more than `by`";
+            let wrong = "keys other than `by` require `by = \"rating\"`";
             return is_bare.then(Self::default).ok_or(wrong);
         }
         let window = Window {
@@ -179,7 +179,7 @@ impl TryFrom<WrittenPairing> for WhoMeetsWhom {
     }
 }
 
-/// Reads a file's text.
+/// Parses the text of a rule set file.
 pub(super) fn read(text: &str) -> Result<Said, Wrong> {
     let written: Written = toml::from_str(text).map_err(|error| {
         let line = error.span().map(|span| {
@@ -198,7 +198,7 @@ pub(super) fn read(text: &str) -> Result<Said, Wrong> {
     };
     let pairing = written.pairing.0;
     if rating.is_none() && pairing != Pairing::FirstCome {
-        let reason = "players can't be paired by rating where `rating` is \"none\"".to_owned();
+        let reason = "players cannot be paired by rating when `rating` is \"none\"".to_owned();
         return Err(Wrong { line: None, reason });
     }
     let rule_set = written.id.0;
@@ -225,9 +225,9 @@ pub(super) fn read(text: &str) -> Result<Said, Wrong> {
     })
 }
 
-/// The message about a word that nobody knows, with the one that was probably meant.
+/// Rewrites an error about an unknown key or value to suggest the closest known one.
 fn meant(message: &str) -> String {
-    // In backticks: the word, then all that might stand there.
+    // The message has the unknown word in backticks, followed by all valid words.
     let mut words = message.split('`').skip(1).step_by(2);
     let Some(word) = words.next().filter(|_| message.starts_with("unknown ")) else {
         return message.to_owned();
@@ -235,13 +235,13 @@ fn meant(message: &str) -> String {
     let nearest = words.map(|known| (steps(word, known), known)).min();
     match nearest {
         Some((steps, known)) if steps <= known.len() / 2 => {
-            format!("`{word}` is not known here: is `{known}` meant?")
+            format!("unknown word `{word}`: did you mean `{known}`?")
         }
         _ => message.to_owned(),
     }
 }
 
-/// How many letters have to be changed, added or left out to make one word of the other.
+/// Returns the case-insensitive Levenshtein distance between two words.
 fn steps(one: &str, other: &str) -> usize {
     let mut row: Vec<usize> = (0..=other.chars().count()).collect();
     for (at, letter) in one.chars().enumerate() {

@@ -1,4 +1,4 @@
-//! Where a pack has its rule sets: `rulesets/*.toml` in its folder.
+//! Reads a pack's rule set files, `rulesets/*.toml` in its directory.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -8,17 +8,17 @@ use std::sync::Arc;
 use crate::battle::pack::PackError;
 use crate::text;
 
-/// The folder's name.
+/// Name of the subdirectory.
 pub(super) const FOLDER: &str = "rulesets";
-/// Rule sets that a pack may bring; with more it is refused.
+/// Maximum number of rule sets in a pack.
 pub const RULE_SETS_MAX: usize = 16;
-/// Bytes of one file; a larger one is refused.
+/// Maximum size of a rule set file, in bytes.
 pub(crate) const FILE_BYTES_MAX: u64 = 16 * 1024;
 
-/// The texts of rule sets by the names of their files.
+/// Contents of rule set files, by file name.
 pub type Files = BTreeMap<String, Arc<str>>;
 
-/// The files in this pack's folder, by name.
+/// Returns the paths of a pack's rule set files, sorted by name.
 pub fn paths(pack: &Path) -> std::io::Result<Vec<PathBuf>> {
     let entries = match std::fs::read_dir(pack.join(FOLDER)) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -28,7 +28,7 @@ pub fn paths(pack: &Path) -> std::io::Result<Vec<PathBuf>> {
     for entry in entries {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().to_ascii_lowercase();
-        // Editors of Windows like to add the second ending; what begins with a dot is of no author.
+        // Windows editors often append `.txt`. Hidden files are created by tools, not by authors.
         if name.trim_end_matches(".txt").ends_with(".toml") && !name.starts_with('.') {
             found.push(entry.path());
         }
@@ -37,7 +37,7 @@ pub fn paths(pack: &Path) -> std::io::Result<Vec<PathBuf>> {
     Ok(found)
 }
 
-/// Reads them.
+/// Reads a pack's rule set files.
 pub fn read(pack: &Path) -> Result<Files, PackError> {
     let refuse = |file: String, reason| PackError { file, line: None, reason };
     let paths = paths(pack).map_err(|error| refuse(FOLDER.to_owned(), error.to_string()))?;

@@ -1,11 +1,11 @@
-//! Numbers of a rule set's file: whole, and within bounds that the message names.
+//! Bounded integers for rule set files. Error messages state the bounds.
 
 use std::fmt;
 use std::ops::RangeInclusive;
 
 use serde::de::{Deserialize, Deserializer, Error, SeqAccess, Unexpected, Visitor};
 
-/// A whole number from `MIN` to `MAX`.
+/// An integer from `MIN` to `MAX`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Whole<const MIN: u32, const MAX: u32>(pub(super) u32);
 
@@ -37,12 +37,12 @@ impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for Whole<MIN, MAX> {
     }
 }
 
-/// From which number to which: `3` is exactly three, `[1, 6]` is one to six.
+/// An inclusive range: `3` means exactly three, and `[1, 6]` means one to six.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Between<const MIN: u32, const MAX: u32>(pub(super) RangeInclusive<u32>);
 
 impl<const MIN: u32, const MAX: u32> Between<MIN, MAX> {
-    /// All that is possible.
+    /// The full range.
     pub(super) const ALL: Self = Self(MIN..=MAX);
 }
 
@@ -61,7 +61,7 @@ impl<'de, const MIN: u32, const MAX: u32> Deserialize<'de> for Between<MIN, MAX>
             type Value = Between<MIN, MAX>;
 
             fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "a whole number from {MIN} to {MAX}, or two as [least, most]")
+                write!(f, "a whole number from {MIN} to {MAX}, or a range as [min, max]")
             }
 
             fn visit_i64<E: Error>(self, number: i64) -> Result<Self::Value, E> {

@@ -1,4 +1,4 @@
-//! The table `[settings]` of a rule set: free values that the server passes to a studio's rules as JSON.
+//! The `[settings]` table of a rule set: free-form values that the server passes to scripted rules as JSON.
 
 use serde::Deserialize;
 use serde_json::{Map, Value as Json};
@@ -7,7 +7,7 @@ use toml::{Table, Value as Toml};
 /// The largest integer that JavaScript represents exactly.
 const INTEGER_MAX: u64 = (1 << 53) - 1;
 
-/// The table as JSON. The size limit of the file bounds it.
+/// The table as JSON. Its size is bounded by the file size limit.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(try_from = "Table")]
 pub(super) struct Settings(pub(super) Map<String, Json>);
@@ -24,7 +24,8 @@ impl TryFrom<Table> for Settings {
     }
 }
 
-/// Dates and times become strings. A number that would change on its way to the rules is refused.
+/// Converts a value to JSON. Dates and times become strings. Numbers that the rules could not receive exactly are
+/// rejected.
 fn to_json(key: &str, value: Toml) -> Result<Json, String> {
     Ok(match value {
         Toml::String(text) => text.into(),
@@ -33,7 +34,7 @@ fn to_json(key: &str, value: Toml) -> Result<Json, String> {
         Toml::Integer(number) if number.unsigned_abs() <= INTEGER_MAX => number.into(),
         Toml::Float(number) if number.is_finite() => number.into(),
         Toml::Integer(_) | Toml::Float(_) => {
-            return Err(format!("the setting `{key}` is a number that rules can't receive"));
+            return Err(format!("the setting `{key}` is a number that cannot be passed to the rules exactly"));
         }
         Toml::Array(items) => {
             items.into_iter().map(|item| to_json(key, item)).collect::<Result<_, _>>()?

@@ -1,5 +1,5 @@
-//! Which teams a rule set takes. The checks come in the order in which clients make them, each with the code that clients
-//! know. What a pack doesn't say of a species can't be checked, and isn't.
+//! Team restrictions of a rule set. The checks run in the same order as in clients, and use the codes that clients
+//! know. A check is skipped if the pack lacks the species data that it needs.
 
 use serde::Deserialize;
 
@@ -7,12 +7,12 @@ use super::numbers::{Between, Whole};
 use crate::battle::pack::{Pack, Species};
 use crate::battle::team::{Gender, PETS_MAX, Pet, Team};
 
-/// Something that is wrong with a team.
+/// A violation of a team restriction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Complaint {
-    /// For programs.
+    /// Machine-readable code.
     pub code: &'static str,
-    /// For players: what is wrong, and what is allowed.
+    /// Message for players, which states what is wrong and what is allowed.
     pub message: String,
 }
 
@@ -22,7 +22,7 @@ impl Complaint {
     }
 }
 
-/// What a team must be like. The table `[team]` of a rule set's file.
+/// Team restrictions: the `[team]` table of a rule set file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub(super) struct TeamRules {
@@ -50,13 +50,13 @@ impl Default for TeamRules {
 }
 
 impl TeamRules {
-    /// The rules as sentences for people.
+    /// Returns human-readable descriptions of the restrictions.
     pub(super) fn described(&self) -> Vec<String> {
         let (total, each) = (self.effort_total.0, self.effort_each.0);
         let switched = [
-            (self.learned_skills_only, "Skills: what the species has learned at the pet's level"),
-            (self.fitting_gender_only, "Gender: one that the species has"),
-            (self.each_species_once, "Each species once"),
+            (self.learned_skills_only, "Skills: only those that the species can learn at the pet's level"),
+            (self.fitting_gender_only, "Gender: must be valid for the species"),
+            (self.each_species_once, "No duplicate species"),
         ];
         let always = [
             format!("Pets: {}", self.pets),
@@ -67,7 +67,7 @@ impl TeamRules {
         always.into_iter().chain(switched.map(|(_, text)| text.to_owned())).collect()
     }
 
-    /// All that is wrong with a team; `pack` says what its species are like.
+    /// Returns all violations in a team. `pack` supplies the species data.
     pub(super) fn complaints(&self, team: &Team, pack: Option<&Pack>) -> Vec<Complaint> {
         let pets = &team.team;
         let known = || {
@@ -102,7 +102,7 @@ impl TeamRules {
         Some(Complaint::new(code, text))
     }
 
-    /// None is negative: such a team is none.
+    /// Checks effort values. Negative values were already rejected when the team was parsed.
     fn effort(&self, pet: &Pet) -> Vec<Complaint> {
         let name = &pet.name;
         let stats = pet.evs.named();
@@ -122,7 +122,7 @@ impl TeamRules {
     }
 }
 
-/// The first code if a number is too small, the second one if it is too large.
+/// Returns the first code if `number` is below the range, and the second if it is above.
 fn beyond<const MIN: u32, const MAX: u32>(
     allowed: &Between<MIN, MAX>,
     number: u32,
@@ -141,7 +141,7 @@ fn skills(pet: &Pet, species: &Species) -> Vec<Complaint> {
         let (name, level, kind) = (&pet.name, pet.level, &species.id);
         match entries.map(|entry| entry.level).min() {
             None => {
-                let text = format!("{name} can't have {skill}: no {kind} learns it");
+                let text = format!("{name} can't have {skill}: {kind} cannot learn it");
                 Some(Complaint::new("SKILL_NOT_AVAILABLE", text))
             }
             Some(from) if level < from => {
@@ -181,7 +181,7 @@ fn twins(pets: &[Pet]) -> impl Iterator<Item = Complaint> {
         pets[..*at].iter().any(|earlier| earlier.species == pet.species)
     };
     pets.iter().enumerate().filter(repeated).map(|(_, pet)| {
-        let text = format!("{} is another {}. Allowed: one of each species", pet.name, pet.species);
+        let text = format!("{} is a duplicate {}. Allowed: one of each species", pet.name, pet.species);
         Complaint::new("DUPLICATE_PET_SPECIES", text)
     })
 }

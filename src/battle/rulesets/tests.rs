@@ -1,4 +1,4 @@
-//! What a designer may write, what he is told when it is wrong, and which teams are taken.
+//! Tests for rule set files, their error messages, and team validation.
 
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -99,14 +99,14 @@ fn rules_receive_the_id_and_the_free_settings() {
 fn a_wrong_file_is_refused_with_line_reason_and_the_word_that_was_meant() {
     for (text, expected) in [
         ("", "1: missing field `id`"),
-        ("id = \"x\"\n\n[clocks]\nturns = 3", "4: `turns` is not known here: is `turn` meant?"),
+        ("id = \"x\"\n\n[clocks]\nturns = 3", "4: unknown word `turns`: did you mean `turn`?"),
         (
             "id = \"x\"\nbattles-at-once = 1",
-            "2: `battles-at-once` is not known here: is `battles_at_once` meant?",
+            "2: unknown word `battles-at-once`: did you mean `battles_at_once`?",
         ),
         (
             "id = \"x\"\nrating = \"glicko2\"",
-            "2: `glicko2` is not known here: is `glicko-2` meant?",
+            "2: unknown word `glicko2`: did you mean `glicko-2`?",
         ),
         ("id = \"x\"\nzzzzzzzzz = 1", "2: unknown field `zzzzzzzzz`, expected one of `id`, "),
         (
@@ -120,31 +120,31 @@ fn a_wrong_file_is_refused_with_line_reason_and_the_word_that_was_meant() {
         ("id = \"x\"\n[clocks]\ntotal = 30", "2: `turn` must be at most `total`"),
         (
             "id = \"x\"\n[team]\npets = 7",
-            "3: invalid value: integer `7`, expected a whole number from 1 to 6, or two as [least, most]",
+            "3: invalid value: integer `7`, expected a whole number from 1 to 6, or a range as [min, max]",
         ),
         (
             "id = \"x\"\n[team]\npets = [4, 3]",
             "3: invalid value: sequence, expected a whole number",
         ),
-        ("id = \"x\"\n[pairing]\nmost = 3", "2: only pairing with `by = \"rating\"` has more"),
+        ("id = \"x\"\n[pairing]\nmost = 3", "2: keys other than `by` require `by = \"rating\"`"),
         (
             "id = \"x\"\nrating = \"none\"\npairing.by = \"rating\"",
-            " players can't be paired by rating",
+            " players cannot be paired by rating",
         ),
-        ("id = \"standard\"", "1: `standard` means the default rule set"),
-        ("id = \"my cup\"", "1: an id has 1 to 64 letters"),
+        ("id = \"standard\"", "1: `standard` is reserved for the default rule set"),
+        ("id = \"my cup\"", "1: an id must have 1 to 64 letters"),
         ("id = “x”", "1: "),
     ] {
         let error = refused(&[("cup.toml", text)]);
         assert!(error.starts_with(&format!("rulesets/cup.toml:{expected}")), "{error}");
-        assert!(!error.contains('\n'), "one line for the log: {error}");
+        assert!(!error.contains('\n'), "the error fits on one log line: {error}");
     }
     assert!(refused(&[("a.toml", "id = “x”")]).ends_with("It only looks like `\"`"));
     let same = refused(&[("a.toml", "id = \"x\""), ("b.toml", "id = \"x\"")]);
-    assert_eq!(same, "rulesets/b.toml: a.toml has the id `x`, too");
+    assert_eq!(same, "rulesets/b.toml: a.toml also has the id `x`");
     let default = |id| format!("id = \"{id}\"\ndefault = true");
     let both = refused(&[("a.toml", &default("x")), ("b.toml", &default("y"))]);
-    assert_eq!(both, "rulesets/b.toml: a.toml is the default, too");
+    assert_eq!(both, "rulesets/b.toml: a.toml is also marked as the default");
 }
 
 #[test]
@@ -187,7 +187,7 @@ fn player() -> PlayerId {
     "p".repeat(21).parse().unwrap()
 }
 
-/// The codes of all that a rule set says against the starter pack's sample team with these changes.
+/// Returns the violation codes of a rule set for the starter pack's sample team, after applying `change`.
 fn codes(rule_set: &str, pets: usize, change: impl Fn(&mut Value)) -> Vec<&'static str> {
     let pack = Pack::starter();
     let mut payload = sample_team_from(&pack, player(), "Ann", 0, pets);

@@ -1,10 +1,10 @@
-//! One battle by a studio's own rules.
+//! A battle with scripted rules.
 //!
-//! The rules say what may be chosen, what happened, what each viewer sees and how it ended. The server adds what clients of
-//! any game need: `BATTLE_START`, `TURN_ACTION` whenever somebody is asked, and `BATTLE_END`. Rules whose `wire` is `battle`
-//! tell the first two themselves.
+//! The rules define the available choices, the events, each viewer's view and the outcome. The server adds the messages
+//! that clients of any game need: `BATTLE_START`, `TURN_ACTION` whenever a player is prompted, and `BATTLE_END`. Rules
+//! whose `wire` is `battle` emit the first two themselves.
 //!
-//! A failure of the rules is kept ([`Battle::fault`]) and nothing moves any more; the host has the battle ended.
+//! If the rules fail, the error is stored ([`Battle::fault`]) and the battle stops advancing. The host then ends it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,10 +34,10 @@ use super::super::rulesets::RuleSet;
 use super::described;
 use super::diary::Diary;
 
-/// What a player's payload says who gives up, in every game.
+/// Selection type for surrendering, in every game.
 const SURRENDER: &str = "surrender";
 
-/// Where a battle stands.
+/// Lifecycle state of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Status {
     Unstarted,
@@ -51,37 +51,37 @@ pub(super) struct StudioBattle {
     seed: [u8; 16],
     battle_id: NanoId,
     players: [PlayerId; 2],
-    /// As the rules get them.
+    /// The players, as JSON for the rules.
     setup: Box<RawValue>,
-    /// The rule set's id and settings, as the rules get them.
+    /// The rule set's id and settings, as JSON for the rules.
     rule_set: Box<RawValue>,
-    /// Multiplies the CPU limit of a call.
+    /// Multiplier for the CPU limit of a call.
     patience: u32,
     clocks: Clocks,
     status: Status,
     offers: [Vec<Arc<str>>; 2],
     chosen: [u32; 2],
     outcome: Option<Outcome>,
-    /// The true end reason: the rules' word, or the server's.
+    /// The actual end reason, from the rules or from the server.
     end_reason: Option<String>,
     fault: Option<String>,
     next_sequence: u64,
     unheard: [u64; 2],
-    /// From which seed and at which time the rules were asked last: whoever looks changes neither.
+    /// Input number and time of the last call that advanced the rules. Computing a view changes neither.
     last: (u32, u64),
     views: Mutex<Views>,
-    /// The rules' CPU time at the last checkpoint, and how much of it that checkpoint took.
+    /// The rules' total CPU time at the last checkpoint, and the time that the checkpoint itself took.
     saved_at: Duration,
     save_cost: Duration,
-    /// What happened, as authors replay it.
+    /// The calls so far, for replay by the rules' authors.
     diary: Diary,
-    /// The first input's two times: the rules' clock is the log's, and shows dates.
+    /// Log time and wall time at the start. The rules' clock follows log time, offset so that it shows real dates.
     began: (LogTime, WallTime),
 }
 
 impl StudioBattle {
     pub(super) fn new(pool: &Arc<Pool>, setup: &BattleSetup) -> Result<Self, SetupError> {
-        let unreadable = |error: serde_json::Error| SetupError(format!("a team: {error}"));
+        let unreadable = |error: serde_json::Error| SetupError(format!("invalid team: {error}"));
         let mut players = Vec::new();
         for seat in &setup.players {
             let team: Json = serde_json::from_str(&seat.team).map_err(unreadable)?;
@@ -120,13 +120,14 @@ impl StudioBattle {
         self.pool.about().wire == "battle"
     }
 
-    /// Who is asked.
+    /// Returns the seats that have to choose.
     fn pending(&self) -> impl Iterator<Item = Seat> {
         let asks = self.status == Status::On && self.fault.is_none();
         Seat::BOTH.into_iter().filter(move |seat| asks && !self.offers[seat.index()].is_empty())
     }
 
-    /// A player has lost for a reason outside the rules: the outcome's, and its true word.
+    /// Ends the battle with a loss for `seat`, for a reason outside the rules. The pair holds the outcome's reason and
+    /// the actual one.
     fn lose(
         &mut self,
         seat: Seat,
@@ -146,14 +147,14 @@ impl StudioBattle {
             self.play(&Order::Leave { seat: seat.index(), reason: word }, call, None, sink);
         }
         self.end_reason = Some(word.to_owned());
-        // Whatever the rules make of it, and whatever has gone wrong before: he has lost.
+        // The player has lost, regardless of how the rules react and of any earlier failure.
         if let Some(fault) = self.fault.take() {
-            tracing::warn!(fault, "the rules had failed when a player lost");
+            tracing::warn!(fault, "the rules were in a failed state when a player lost");
         }
         self.status = Status::Ended;
         self.clocks.stop();
         self.offers = Default::default();
-        // The rules may have said that they see an end, and told it.
+        // The rules may already have ended the battle and emitted the message.
         if self.outcome.replace(outcome).is_none() {
             self.tell_end(Some(seat.opponent().index()), reason_on_wire(reason), sink);
         }
@@ -309,7 +310,7 @@ impl Battle for StudioBattle {
 
     fn pause(&mut self, seat: Seat, ms: u32, call: Call) {
         self.clocks.settle(call.now);
-        // Derived from the secret seed, so that no client can end the pause by `endAnimation`.
+        // The id is derived from the secret seed, so that no client can end the pause with `endAnimation`.
         let hash = Sha256::new().chain_update(self.seed).chain_update(format!("pause {seat}"));
         if self.status == Status::On {
             self.clocks.pause(NanoId::from_entropy(&hash.finalize().into()), ms);
