@@ -1,14 +1,15 @@
-//! `serverv2 demo`: shows on real processes what this server is for.
+//! `serverv2 demo`: demonstrates failover with real processes.
 //!
-//! Three nodes form a cluster. Two guests are made over REST, connect to two different nodes by
-//! websocket, are paired and play a battle with real teams. In the middle of a turn, when the choice
-//! of the player on the leader is acknowledged and the other one is still open, the leader is killed
-//! with `kill -9`. Its player comes back through the third node, the other player, who noticed
-//! nothing, chooses, and the turn resolves with the choice made before the crash. Later the killed
-//! node is started again on its folder and catches up.
+//! Three nodes form a cluster. Two guests are created over REST, connect to different nodes over WebSocket, are matched
+//! and play a battle with real teams. In the middle of a turn the leader is killed with `kill -9`. At that point the
+//! choice of the player connected to the leader is acknowledged, and the other player has not chosen yet.
 //!
-//! The demo succeeds only if both players saw the same end, and all three nodes say of each log entry
-//! that it decided the same. If it fails, the nodes' data and logs are kept and it says where.
+//! The first player reconnects through the third node. The other player, who is unaffected, chooses, and the turn
+//! resolves with the choice made before the crash. Later the killed node is restarted with its data directory and
+//! catches up.
+//!
+//! The demo succeeds only if both players saw the same result and all three nodes logged the same effects for every
+//! Raft log entry. If it fails, it keeps the nodes' data and logs and prints their location.
 
 mod cluster;
 mod crash;
@@ -26,40 +27,39 @@ use self::transcript::Transcript;
 use crate::client::ClientError;
 use crate::server::shutdown::StopSignal;
 
-/// Longest time for the whole show, on a very slow machine; it takes a few seconds on others.
+/// Timeout for the whole demo. It allows for a very slow host; the demo normally takes a few seconds.
 const SHOW_MAX: Duration = Duration::from_secs(180);
-/// The first turn in which the leader may be killed.
+/// The earliest turn in which the leader may be killed.
 const KILL_IN_TURN: u64 = 2;
-/// Turns that are played without the killed node.
+/// Number of turns to play before the killed node is restarted.
 const TURNS_WITHOUT: u64 = 2;
 
-/// Why the show did not end as it should.
+/// Error returned when the demo fails.
 #[derive(Debug, thiserror::Error)]
 pub enum DemoError {
-    /// Something of the surroundings failed.
+    /// A step of the demo failed.
     #[error("{doing}: {reason}")]
     Failed {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// What went wrong.
+        /// The cause of the failure.
         reason: String,
     },
-    /// The two players were told different ends.
-    #[error("the players saw different ends: {0}, and {1}")]
+    /// The two players received different results.
+    #[error("the players saw different results: {0}, and {1}")]
     DifferentEnds(String, String),
-    /// It took too long.
+    /// The demo timed out.
     #[error("the battle did not end within {} s", SHOW_MAX.as_secs())]
     TooLong,
-    /// Somebody stopped it.
-    #[error("stopped before its end: start it again to see the rest")]
+    /// The demo was interrupted by a signal.
+    #[error("interrupted: run the demo again to see the rest")]
     Stopped,
-    /// The same, with the place where to look.
-    #[error("{why}\n  data and logs of the nodes are kept in {}: they say more, and may be \
-             deleted", folder.display())]
+    /// Another error, with the directory in which the nodes' data and logs were kept.
+    #[error("{why}\n  the nodes' data and logs are kept in {}: check them for details, and delete them afterwards", folder.display())]
     Kept {
-        /// What happened.
+        /// The underlying error.
         why: Box<DemoError>,
-        /// Where everything is.
+        /// The directory that contains the data and logs.
         folder: PathBuf,
     },
 }
@@ -76,7 +76,7 @@ impl DemoError {
     }
 }
 
-/// Plays the show and tells it on standard output.
+/// Runs the demo and prints its transcript to standard output.
 pub async fn run() -> Result<(), DemoError> {
     let mut signal =
         StopSignal::listen().map_err(|e| DemoError::failed("listen for signals")(&e))?;
@@ -92,18 +92,18 @@ pub async fn run() -> Result<(), DemoError> {
 
 async fn show(folder: &DataFolder) -> Result<(), DemoError> {
     let transcript = Transcript::begin();
-    transcript.scene("three nodes, started on empty folders, become one cluster");
+    transcript.scene("three nodes start with empty data directories and form a cluster");
     let mut cluster = Cluster::start(folder.path(), &transcript).await?;
     let leader = cluster.leader(NODES[0]).await?;
-    transcript.note(&format!("node {leader} leads"));
+    transcript.note(&format!("node {leader} is the leader"));
 
-    transcript.scene("two guests are made over REST and connect to two different nodes");
+    transcript.scene("two guests are created over REST and connect to different nodes");
     let ann = Player::create(("Ann", 0), (&cluster, leader), &transcript).await?;
     let follower = NODES.into_iter().find(|node| *node != leader).unwrap_or_default();
     let bob = Player::create(("Bob", 1), (&cluster, follower), &transcript).await?;
     let mut players = [ann, bob];
 
-    transcript.scene("they queue with real teams, are paired and get ready");
+    transcript.scene("they join the queue with real teams, are matched and get ready");
     for player in &mut players {
         player.queue().await?;
     }
@@ -111,7 +111,7 @@ async fn show(folder: &DataFolder) -> Result<(), DemoError> {
         player.enter_battle().await?;
     }
 
-    transcript.scene("they fight");
+    transcript.scene("the battle starts");
     let (mut crash, mut back) = (None::<Crash>, None::<Return>);
     let end = loop {
         let [ann, bob] = &mut players;
@@ -120,7 +120,7 @@ async fn show(folder: &DataFolder) -> Result<(), DemoError> {
             (Some(a), Some(b)) if a == b => break a,
             (a, b) => return Err(DemoError::DifferentEnds(told(a.as_ref()), told(b.as_ref()))),
         }
-        // What is asked for now is played in the turn that has not begun.
+        // The choices requested now are for the next turn.
         let turn = ann.turn() + 1;
         match &mut crash {
             None if ann.is_turn() && turn >= KILL_IN_TURN => {
@@ -140,7 +140,7 @@ async fn show(folder: &DataFolder) -> Result<(), DemoError> {
         }
     };
     let Some(crash) = crash else {
-        let reason = "it ended before the leader could be killed".to_owned();
+        let reason = "the battle ended before the leader could be killed".to_owned();
         return Err(DemoError::Failed { doing: "play the battle", reason });
     };
     let back = match back {
@@ -160,10 +160,10 @@ fn told(end: Option<&Ending>) -> String {
     end.map_or_else(|| "none yet".to_owned(), ToString::to_string)
 }
 
-/// Waits until all nodes have applied the same entries and told the same of them.
+/// Waits until all nodes have applied the same entries and logged the same effects for them.
 async fn same_log(cluster: &Cluster, transcript: &Transcript) -> Result<String, DemoError> {
     let mut differing = String::new();
-    let same = eventually("same log on all nodes", async || {
+    let same = eventually("matching log on all nodes", async || {
         let mut applied = Vec::new();
         for node in NODES {
             applied.push(cluster.status(node).await?.applied_index);
@@ -175,7 +175,7 @@ async fn same_log(cluster: &Cluster, transcript: &Transcript) -> Result<String, 
                 Ok(Some((applied[0], told)))
             }
             Ok(_) => {
-                differing = format!("the nodes have applied up to {applied:?}");
+                differing = format!("the nodes' applied indexes are {applied:?}");
                 Ok(None)
             }
             Err(difference) => {
@@ -193,22 +193,22 @@ async fn same_log(cluster: &Cluster, transcript: &Transcript) -> Result<String, 
     let told: Vec<String> = NODES
         .iter()
         .zip(told)
-        .map(|(node, decisions)| format!("{decisions} told by node {node}"))
+        .map(|(node, decisions)| format!("{decisions} from node {node}"))
         .collect();
     let nodes = NODES.len();
     Ok(format!(
-        "applied by {nodes} of {nodes} nodes up to #{index}; decisions compared: {}",
+        "applied by {nodes} of {nodes} nodes up to #{index}; effects compared: {}",
         told.join(", ")
     ))
 }
 
 fn sum_up(transcript: &Transcript, end: &Ending, crash: &Crash, back: &Return, log: &str) {
     transcript.scene("summary");
-    let winner = end.winner.as_deref().unwrap_or("nobody: a draw");
+    let winner = end.winner.as_deref().unwrap_or("none: a draw");
     let Ending { reason, last, .. } = end;
     transcript.sum_up(
         "winner",
-        &format!("{winner} ({reason}, message #{last}); both players saw the same end"),
+        &format!("{winner} ({reason}, message #{last}); both players saw the same result"),
     );
     crash.sum_up(transcript);
     back.sum_up(transcript);

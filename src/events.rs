@@ -1,76 +1,76 @@
-//! Names of events on the Socket.IO wire (contract 3.5, 3.6, 3.10): the one place that knows them.
+//! The Socket.IO event names (contract 3.5, 3.6, 3.10). They are defined only here.
 //!
-//! A new one gets a variant here; what it carries stands in `sockets/wire.rs`.
+//! To add an event, add a variant here and its payload in `sockets/wire.rs`.
 
-/// What a client may send (contract 3.5). Events with other names are ignored.
+/// An event that a client may send (contract 3.5). Events with other names are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Event {
-    /// Counts of the whole cluster.
+    /// Gets cluster-wide counts.
     GetServerState,
-    /// Queue with a team.
+    /// Joins the matchmaking queue with a team.
     JoinMatchmaking,
-    /// Leave the queue.
+    /// Leaves the matchmaking queue.
     CancelMatchmaking,
-    /// Ready to start the battle.
+    /// Marks the player as ready to start the battle.
     Ready,
-    /// A choice.
+    /// Submits a choice.
     SubmitPlayerSelection,
-    /// The battle as this player may see it.
+    /// Gets the battle state as this player may see it.
     GetState,
-    /// The choices that are legal now.
+    /// Gets the choices that are currently legal.
     GetAvailableSelection,
-    /// Whether clocks run.
+    /// Gets whether the clocks are enabled.
     IsTimerEnabled,
-    /// One player's clocks.
+    /// Gets one player's clocks.
     GetPlayerTimerState,
-    /// Both players' clocks.
+    /// Gets both players' clocks.
     GetAllPlayerTimerStates,
-    /// Clock limits.
+    /// Gets the time limits.
     GetTimerConfig,
-    /// An animation begins at a client.
+    /// Reports that an animation has started on the client.
     StartAnimation,
-    /// An animation is over at a client.
+    /// Reports that an animation has ended on the client.
     EndAnimation,
-    /// The same, by its other name.
+    /// Alias for `EndAnimation`.
     ReportAnimationEnd,
-    /// Open a private room.
+    /// Creates a private room.
     CreatePrivateRoom,
-    /// Come into a private room to play.
+    /// Joins a private room as a player.
     JoinPrivateRoom,
-    /// Come into a private room to watch.
+    /// Joins a private room as a spectator.
     JoinPrivateRoomAsSpectator,
-    /// Leave the private room.
+    /// Leaves the private room.
     LeavePrivateRoom,
-    /// Be ready for the private battle, or not any more.
+    /// Toggles the player's ready state in the private room.
     TogglePrivateRoomReady,
-    /// Let the private battle begin.
+    /// Starts the private room's battle.
     StartPrivateRoomBattle,
-    /// A word from one browser of a private room to another.
+    /// Relays a peer-to-peer signal to another browser in the private room.
     SendPrivateRoomPeerSignal,
-    /// Watch instead of playing.
+    /// Switches from player to spectator.
     SwitchToSpectator,
-    /// Play instead of watching.
+    /// Switches from spectator to player.
     SwitchToPlayer,
-    /// A private room as it is.
+    /// Gets the state of a private room.
     GetPrivateRoomInfo,
-    /// The private room that the session is in.
+    /// Gets the private room that the session is in.
     GetCurrentPrivateRoom,
-    /// Play by another rule set.
+    /// Changes the private room's rule set.
     UpdatePrivateRoomRuleSet,
-    /// Play otherwise.
+    /// Changes the private room's configuration.
     UpdatePrivateRoomConfig,
-    /// Let somebody else decide.
+    /// Makes another member the host.
     TransferPrivateRoomHost,
-    /// Send somebody away.
+    /// Removes a member from the private room.
     KickPlayerFromPrivateRoom,
-    /// Watch a battle.
+    /// Starts spectating a battle.
     JoinSpectateBattle,
-    /// Watch no longer.
+    /// Stops spectating.
     LeaveSpectateBattle,
 }
 
 impl Event {
-    /// All of them, for subscribing.
+    /// All client events, for registering handlers.
     pub(crate) const ALL: [Self; 31] = [
         Self::GetServerState,
         Self::JoinMatchmaking,
@@ -105,12 +105,12 @@ impl Event {
         Self::LeaveSpectateBattle,
     ];
 
-    /// The one of this name.
+    /// Returns the event with the given wire name.
     pub(crate) fn of(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|event| event.name() == name)
     }
 
-    /// Its name on the wire.
+    /// Returns the event's wire name.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::GetServerState => "getServerState",
@@ -147,7 +147,7 @@ impl Event {
         }
     }
 
-    /// Whether its first argument is a payload (else it may be the request options).
+    /// Returns whether the first argument is a payload. Otherwise it may be the request options.
     pub(crate) fn has_payload(self) -> bool {
         matches!(
             self,
@@ -175,12 +175,12 @@ impl Event {
         )
     }
 
-    /// Whether it is about private rooms.
+    /// Returns whether this is a private room event.
     pub(crate) fn is_of_private_rooms(self) -> bool {
         self.error_code() == INTERNAL_ERROR
     }
 
-    /// Whether it asks how a battle stands.
+    /// Returns whether the event queries the state of a battle.
     pub(crate) fn asks_battle(self) -> bool {
         matches!(
             self,
@@ -193,7 +193,7 @@ impl Event {
         )
     }
 
-    /// The code under which this event's refusals are known (contract 3.5).
+    /// Returns the error code with which this event is rejected (contract 3.5).
     pub(crate) fn error_code(self) -> &'static str {
         match self {
             Self::JoinMatchmaking => "VALIDATION_ERROR",
@@ -214,42 +214,42 @@ impl Event {
     }
 }
 
-/// How private rooms call what has no better name.
+/// The generic error code of private room events.
 const INTERNAL_ERROR: &str = "INTERNAL_ERROR";
 
-/// What the server sends unasked (contract 3.6, 3.10).
+/// An event that the server pushes to clients (contract 3.6, 3.10).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Push {
-    /// Application heartbeat.
+    /// Application-level heartbeat.
     Ping,
-    /// Counts of the whole cluster.
+    /// Cluster-wide counts.
     UpdateState,
-    /// A match was made.
+    /// The player was matched.
     MatchSuccess,
-    /// One message of a battle.
+    /// One battle message.
     BattleEvent,
-    /// A room is over.
+    /// The room was closed.
     RoomClosed,
-    /// A player's clocks, which his client counts on.
+    /// A player's clocks, which the client continues to count down.
     TimerSnapshot,
-    /// To who came back to a battle: the battle as it is.
+    /// The current battle state, sent to a player who reconnected.
     BattleReconnect,
-    /// To who came back to a battle: that was all.
+    /// Sent to a player who reconnected, after the battle state.
     ReconnectTest,
-    /// The opponent is away, and may come back.
+    /// The opponent has disconnected and may still reconnect.
     OpponentDisconnected,
-    /// The opponent is back.
+    /// The opponent has reconnected.
     OpponentReconnected,
-    /// Something has happened in the private room.
+    /// An event in the private room.
     PrivateRoomEvent,
-    /// The client has nearly sent too much.
+    /// The client is close to its rate limit.
     RateLimitWarning,
-    /// A team that was accepted before is refused by a newly activated pack.
+    /// A newly activated pack rejects a team that was accepted earlier.
     MatchmakingError,
 }
 
 impl Push {
-    /// All of them.
+    /// All pushed events.
     pub(crate) const ALL: [Self; 13] = [
         Self::Ping,
         Self::UpdateState,
@@ -266,7 +266,7 @@ impl Push {
         Self::MatchmakingError,
     ];
 
-    /// Its name on the wire.
+    /// Returns the event's wire name.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Ping => "ping",
@@ -286,15 +286,15 @@ impl Push {
     }
 }
 
-/// Names that mean something to clients already, beside those in use here.
+/// Names that are not used here but already have a meaning for clients.
 const RESERVED: [&str; 12] = [
-    // The existing server's, which are not in use here.
+    // Events of the Node server.
     "getBattleHistory",
     "timerEvent",
     "timerEventBatch",
     "battleEventBatch",
     "privateRoomPeerSignal",
-    // Socket.IO's.
+    // Events reserved by Socket.IO.
     "connect",
     "connect_error",
     "disconnect",
@@ -304,10 +304,10 @@ const RESERVED: [&str; 12] = [
     "removeListener",
 ];
 
-/// Longest name of an event that is none of the game's, bytes.
+/// Maximum length of a custom event name, in bytes.
 pub(crate) const FREE_NAME_BYTES_MAX: usize = 64;
 
-/// Whether an event may have this name without being taken for one of the game or of a library.
+/// Returns whether `name` is valid for a custom event: well-formed, and not used by the game or by Socket.IO.
 pub(crate) fn is_free_name(name: &str) -> bool {
     let of_the_game = Push::ALL.iter().map(|push| push.name());
     let of_clients = Event::ALL.iter().map(|event| event.name());
@@ -317,7 +317,7 @@ pub(crate) fn is_free_name(name: &str) -> bool {
         && taken.all(|taken| taken != name)
 }
 
-/// The client's answer to [`Push::Ping`].
+/// The client's reply to [`Push::Ping`].
 pub(crate) const PONG: &str = "pong";
 
 #[cfg(test)]

@@ -1,16 +1,16 @@
-//! Random JSON, and ways to spoil a good one: what clients and files may hold, for property tests.
+//! Proptest strategies for untrusted input from clients and files: random JSON, and mutations of valid JSON and text.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
 use serde_json::{Map, Number, Value, json};
 
-/// Texts that fit a pattern. One that stands as a strategy by itself is compiled for each text.
+/// Generates strings that match a regex. A bare pattern used as a strategy would be compiled again for every string.
 fn like(pattern: &str) -> impl Strategy<Value = String> + use<> {
     proptest::string::string_regex(pattern).unwrap()
 }
 
-/// Any value at all; the keys are such as somebody looks for.
+/// Generates arbitrary JSON. Most keys are ones that the server looks for.
 pub(crate) fn any_json() -> impl Strategy<Value = Value> {
     let key = key().boxed();
     leaf().prop_recursive(6, 60, 8, move |inner| {
@@ -51,7 +51,7 @@ fn key() -> impl Strategy<Value = String> {
     prop_oneof![3 => prop::sample::select(KEYS).prop_map(str::to_owned), 1 => like(".{0,12}")]
 }
 
-/// A value without parts: the ends of all ranges, and texts of every kind.
+/// Generates a leaf value: boundary numbers, all kinds of strings and empty containers.
 pub(crate) fn leaf() -> impl Strategy<Value = Value> {
     prop_oneof![
         Just(Value::Null),
@@ -69,20 +69,20 @@ pub(crate) fn leaf() -> impl Strategy<Value = Value> {
     ]
 }
 
-/// One change of a value.
+/// A mutation of a JSON value, applied at one of its nodes.
 #[derive(Clone, Debug)]
 pub(crate) enum Change {
-    /// Another value stands at a place.
+    /// Replaces the node with another value.
     Replace(Index, Value),
-    /// What stood at a place is gone.
+    /// Removes the node.
     Remove(Index),
-    /// What stood at a place is there more than once, in a list.
+    /// Repeats the node in an array, or repeats its items if it is an array.
     Repeat(Index, usize),
-    /// Something more stands in an object.
+    /// Adds a key to the node if it is an object.
     Add(Index, String, Value),
 }
 
-/// A few changes.
+/// Generates a few JSON mutations.
 pub(crate) fn changes() -> impl Strategy<Value = Vec<Change>> {
     let place = any::<Index>;
     let change = prop_oneof![
@@ -95,7 +95,7 @@ pub(crate) fn changes() -> impl Strategy<Value = Vec<Change>> {
     vec(change, 1..4)
 }
 
-/// The value with these changes.
+/// Applies the mutations to the value.
 pub(crate) fn changed(mut value: Value, changes: &[Change]) -> Value {
     for change in changes {
         let mut places = Vec::new();
@@ -143,7 +143,7 @@ fn remove(value: &mut Value, at: &str) {
     }
 }
 
-/// Pointers to a value and everything in it.
+/// Collects the JSON pointers of a value and all its descendants.
 fn find_places(value: &Value, at: String, places: &mut Vec<String>) {
     match value {
         Value::Object(object) => {
@@ -162,20 +162,20 @@ fn find_places(value: &Value, at: String, places: &mut Vec<String>) {
     places.push(at);
 }
 
-/// One change of a text, at a place counted in characters.
+/// A mutation of a string, at a position counted in characters.
 #[derive(Clone, Debug)]
 pub(crate) enum Slip {
-    /// The text ends there.
+    /// Truncates the string.
     Cut(Index),
-    /// Characters are gone.
+    /// Deletes characters.
     Lose(Index, usize),
-    /// There is something more.
+    /// Inserts text.
     Insert(Index, String),
-    /// What stands there is there twice.
+    /// Duplicates a range of characters.
     Double(Index, usize),
 }
 
-/// A few of them; `bits` are what is inserted, besides anything.
+/// Generates a few text mutations. Inserted text is either one of `bits` or random.
 pub(crate) fn slips(bits: &'static [&'static str]) -> impl Strategy<Value = Vec<Slip>> {
     let place = any::<Index>;
     let more =
@@ -189,7 +189,7 @@ pub(crate) fn slips(bits: &'static [&'static str]) -> impl Strategy<Value = Vec<
     vec(slip, 1..4)
 }
 
-/// The text with these slips.
+/// Applies the mutations to the text.
 pub(crate) fn slipped(text: &str, slips: &[Slip]) -> String {
     let mut chars: Vec<char> = text.chars().collect();
     for slip in slips {

@@ -1,8 +1,8 @@
-//! The Socket.IO side of the contract (sections 3-5): clients' events become commands or questions,
-//! what the log decided becomes events again.
+//! The Socket.IO gateway (contract sections 3-5). It turns client events into commands and queries, and the effects of
+//! committed commands into events for clients.
 //!
-//! A handler never answers a committed command itself: the answer is owed in [`Acks`] and given by the
-//! dispatcher in log order. Names on the wire are known to `events.rs` alone, shapes to `sockets/wire.rs`.
+//! A handler never acks a committed command itself. It registers a pending ack in [`Acks`], which the dispatcher sends
+//! in log order. Event names are defined only in `events.rs`, and payloads in `sockets/wire.rs`.
 
 pub(crate) mod admission;
 pub(crate) mod arguments;
@@ -76,23 +76,23 @@ use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::Refusal;
 use crate::traces::{self, Step};
 
-/// Pause between two steps of a drain.
+/// Interval between batches of disconnects during a drain.
 const DRAIN_STEP: Duration = Duration::from_millis(50);
-/// Packets one connection may have unsent; one more cuts it as a slow reader.
+/// Maximum number of unsent packets per connection. Beyond that, the client is disconnected as a slow reader.
 pub(crate) const UNSENT_PACKETS_MAX: usize = 1_024;
-/// Bytes that are read at once from a websocket, which keeps as many while nothing comes: more than most events have.
+/// Size of a WebSocket's read buffer, which stays allocated while the socket is idle. Most events fit in it.
 const READ_BYTES: usize = 1_024;
-/// Engine.IO's own heartbeat (contract 3.1).
+/// Engine.IO's ping interval and ping timeout (contract 3.1).
 const ENGINE_PING: (Duration, Duration) = (Duration::from_secs(25), Duration::from_secs(60));
-/// Time from the transport's opening to the CONNECT packet.
+/// Timeout from opening the transport to the CONNECT packet.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a request waits for its commit before its caller is told that it may have happened, which
-/// the contract (3.3) wants within 5 s.
+/// Timeout for a request to commit. After that, the client is informed that the outcome is unknown, which the contract
+/// (3.3) requires within 5 s.
 pub(crate) const ANSWER_PATIENCE: Duration = Duration::from_millis(4_500);
-/// Time from a commit to its answer by this node's own dispatcher and workers.
+/// Timeout from a commit until this node's dispatcher and workers send its ack.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// See the module's text.
+/// The Socket.IO gateway of a node.
 pub struct Gateway {
     pub(crate) cluster: Cluster,
     pub(crate) host: Arc<BattleHost>,
@@ -102,61 +102,61 @@ pub struct Gateway {
     tokens: Arc<TokenKeys>,
     records: Arc<dyn Records>,
     reports: Arc<LocalReports>,
-    /// Revocations of other services, where there is a Redis.
+    /// Tokens revoked by other services, if Redis is configured.
     blacklist: Option<Arc<Blacklist>>,
     pub(crate) settings: GatewaySettings,
     pub(crate) delivered: watch::Receiver<u64>,
-    /// Each socket holds one until its goodbye is in the log.
+    /// Limits the number of sockets. Each holds a permit until its `CloseSession` is in the Raft log.
     places: Arc<Semaphore>,
     cutter: Cutter,
     heartbeat: Arc<Heartbeat>,
-    /// What came in and who was cut.
+    /// Counters for received events and disconnects.
     pub(crate) counters: Arc<Counters>,
-    /// What players and addresses may ask for in all.
+    /// Rate limits per player and per IP address.
     pub(crate) gates: Arc<Gates>,
-    /// Taken by whoever serves.
+    /// Queue of polling sessions to close. Taken once, by `cut_through`.
     to_close: Mutex<Option<ToClose>>,
-    /// Set once this node is being stopped.
+    /// Set once this node starts shutting down.
     stopping: AtomicBool,
     codes: Arc<CodeKey>,
-    /// Who looks for private rooms that are not there.
+    /// Tracks lookups of private rooms that do not exist.
     guesses: Guesses,
     former: Arc<FormerParties>,
     galleries: Arc<Galleries>,
-    /// Carries signals from browser to browser, once it is there.
+    /// Relays peer signals between browsers, once it has been set.
     announcer: OnceLock<Arc<Announcer>>,
 }
 
-/// One event that is being served.
+/// A client event that is being handled.
 struct Asked {
-    /// Who asks.
+    /// The socket that sent the event.
     socket: Arc<LocalSocket>,
-    /// The event's payload, if it has one.
+    /// The event's payload, if any.
     payload: Option<serde_json::Value>,
     /// See [`Arguments::whole_team`].
     whole_team: Option<serde_json::Value>,
-    /// The client's own id of this request.
+    /// The client's request id, used to deduplicate retries.
     key: Option<ScopedKey>,
-    /// Until when it must be committed.
+    /// Deadline for the commit.
     deadline: Instant,
-    /// Owes the answer.
+    /// Sends the ack.
     responder: Responder,
-    /// Told when the answer has been given.
+    /// Completes when the ack has been sent.
     answered: oneshot::Receiver<()>,
 }
 
 impl Asked {
-    /// The payload; null also where there is none.
+    /// Returns the payload, or JSON null if there is none.
     fn payload(&self) -> &serde_json::Value {
         self.payload.as_ref().unwrap_or(&serde_json::Value::Null)
     }
 }
 
-/// What the dispatcher does with a command's answer.
+/// Callback that the dispatcher runs with a command's outcome.
 type OnAnswer = Box<dyn FnOnce(Responder, Result<Reply, Failure>) + Send>;
 
 impl Gateway {
-    /// Starts everything that stands between the log and the sockets. It ends with the feed.
+    /// Starts the gateway and its background tasks, which run until the effect feed ends.
     pub(crate) fn start(
         cluster: &Cluster,
         feed: EffectFeed,
@@ -234,12 +234,12 @@ impl Gateway {
         Ok(gateway)
     }
 
-    /// By whom browsers' signals reach other nodes. Said once.
+    /// Sets the announcer that relays peer signals to other nodes. Only the first call has an effect.
     pub(crate) fn signal_through(&self, announcer: Arc<Announcer>) {
         let _ = self.announcer.set(announcer);
     }
 
-    /// Puts `/socket.io/` in front of these routes, with this gateway behind it.
+    /// Wraps the given routes so that `/socket.io/` is served by this gateway.
     pub fn serve_before(self: &Arc<Self>, routes: Router) -> Router {
         let parser = ParserConfig::common()
             .max_incoming_binaries(0)
@@ -264,21 +264,21 @@ impl Gateway {
         routes.layer(map_request(polled::mended)).layer(closing)
     }
 
-    /// Cuts polling sessions by way of the service that serves them, until the task is aborted.
+    /// Spawns the task that closes polling sessions through the service that serves them. It runs until it is aborted.
     pub fn cut_through(&self, service: Router) -> Option<JoinHandle<()>> {
         let to_close = self.to_close.lock().take()?;
         Some(tokio::spawn(transport::close_polling(to_close, service)))
     }
 
-    /// The node is being stopped: connections that end from here on are lost by the node, not closed by
-    /// their players. Whoever follows (this node's next process, or the leader) says so in the log,
-    /// with the grace that the loss of a node gives.
+    /// Marks the node as shutting down. Connections that close from now on are treated as lost by the node, not as
+    /// closed by their players. This node's next process, or the leader, records that in the Raft log, with the grace
+    /// period that applies to the loss of a node.
     pub fn stop(&self) {
         self.stopping.store(true, Ordering::Release);
     }
 
-    /// Lets nobody in any more, and cuts who is here in even steps over this time. Their sessions stay: they
-    /// are taken over at another node, or lost with this one, which is not the players' doing.
+    /// Stops accepting connections and disconnects the existing ones in even batches over `period`. Their sessions stay
+    /// open: they either fail over to another node or are lost with this one, which is not held against the players.
     pub async fn drain(&self, period: Duration) {
         self.stop();
         let sockets = self.sessions.all();
@@ -294,12 +294,12 @@ impl Gateway {
         self.stopping.load(Ordering::Acquire)
     }
 
-    /// How many sockets this node holds.
+    /// Returns the number of sockets connected to this node.
     pub fn socket_count(&self) -> usize {
         self.sessions.count()
     }
 
-    /// One event from its inbox to its answer. The next one of this socket waits for it.
+    /// Handles one event from a socket's inbox until it is acked. The socket's next event waits until then.
     async fn handle(&self, socket: &Arc<LocalSocket>, inbound: Inbound) {
         let event = inbound.event;
         debug!(event = event.name(), player.id = %socket.session.player, socket.id = %socket.id, "received");
@@ -319,7 +319,7 @@ impl Gateway {
     }
 
     async fn serve(&self, asked: Asked) {
-        // A retry is answered as the first time, whatever has changed since.
+        // A retry gets the same ack as the first attempt, even if the state has changed since.
         let Some(asked) = self.not_answered_before(asked).await else { return };
         match asked.responder.event() {
             Event::GetServerState => asked.responder.success(state::server_state(&self.cluster)),
@@ -341,7 +341,7 @@ impl Gateway {
         }
     }
 
-    /// Answers what was answered before under the same request id; gives anything else back.
+    /// If the request id has been acked before, sends that ack again and returns `None`. Otherwise returns the request.
     async fn not_answered_before(&self, asked: Asked) -> Option<Asked> {
         let Some(reply) = asked.key.as_ref().and_then(|key| self.first_answer(key)) else {
             return Some(asked);
@@ -353,20 +353,20 @@ impl Gateway {
             }
             _ => battle::answer_retry(&self.host, asked.responder, &reply),
         }
-        // The answer may come from the battle's worker; one way or another it comes.
+        // The ack may come from the battle's worker, but it is always sent.
         let _ = tokio::time::timeout(ANSWER_TIMEOUT, asked.answered).await;
         None
     }
 
-    /// Refuses what is not possible in the state as it is now. That may be the very doing of a first
-    /// try that was on its way when this one came: then it gets that one's answer.
+    /// Rejects a request that is invalid in the current state. If that state was caused by an earlier attempt of the
+    /// same request that was still in flight, sends that attempt's ack instead.
     async fn refuse(&self, asked: Asked, refusal: Refusal) {
         if let Some(asked) = self.not_answered_before(asked).await {
             asked.responder.refuse(refusal);
         }
     }
 
-    /// Proposes a command whose answer the dispatcher gives, and waits until it has been given.
+    /// Proposes a command and waits until the dispatcher has sent its ack.
     async fn commit(&self, command: Command, asked: Asked, answer: OnAnswer) {
         let Asked { socket, key, deadline, responder, answered, .. } = asked;
         let request = self.cluster.next_request();
@@ -375,7 +375,7 @@ impl Gateway {
             player.id = %socket.session.player,
             socket.id = %socket.id,
             event = responder.event().name(),
-            "an event becomes a proposal"
+            "proposing a command for an event"
         );
         let event = traces::begin(Step::Event, responder.event().name(), request);
         let log = traces::begin(Step::Log, "log", request);
@@ -388,14 +388,14 @@ impl Gateway {
                     log.end(&[("raft.index", &committed.index)]);
                 }
                 if tokio::time::timeout(ANSWER_TIMEOUT, answered).await.is_err() {
-                    // Skipped by the feed (a gap): the remembered answer is the same one.
+                    // The feed skipped the entry (a gap), so ack with the stored outcome, which is identical.
                     if let Some(owed) = self.acks.take(request) {
                         owed(committed.outcome.map_err(Failure::Rejected));
                     }
                 }
             }
             Err(error) => {
-                debug!(%request, %error, "a command has no answer in time");
+                debug!(%request, %error, "a command did not complete in time");
                 if let Some(owed) = self.acks.take(request) {
                     owed(Err(Failure::Unavailable));
                 }
@@ -406,7 +406,7 @@ impl Gateway {
         }
     }
 
-    /// Proposes a command and waits until this node has delivered what follows from it.
+    /// Proposes a command and waits until this node has delivered its effects.
     async fn commit_seen(&self, command: Command) -> Result<(), ProposeError> {
         let request = self.cluster.next_request();
         let committed = self.cluster.submit(request, command, None).await?;
@@ -417,13 +417,13 @@ impl Gateway {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(ProposeError::Stopped),
             Err(_) => {
-                seldom!(warn, ""; raft.index = committed.index, "the dispatcher is behind");
+                seldom!(warn, ""; raft.index = committed.index, "the dispatcher is lagging");
                 Err(ProposeError::Unknown)
             }
         }
     }
 
-    /// What this node knows to have been answered under a client's own request id.
+    /// Returns the stored reply for a client's request id, if this node has one.
     fn first_answer(&self, key: &ScopedKey) -> Option<Reply> {
         self.cluster.read(|machine, _| machine.answered_key(key).cloned()).value
     }

@@ -1,4 +1,4 @@
-//! What the control socket offers for the life of a cluster: backups, upgrades, packs.
+//! Control socket routes for backups, upgrades and pack activation.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::operator::Refusal;
 use crate::rest::App;
 use crate::server::packs;
 
-/// The bytes of a backup's file. A body that ends early is no backup, which its reader notices.
+/// Streams a backup file. The client detects a truncated body when it verifies the file.
 pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, Refusal> {
     let backup = app.cluster.backup().await.map_err(|error| {
         let text = error.to_string();
@@ -40,13 +40,13 @@ pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, Refu
     Ok(([(CONTENT_TYPE, "application/octet-stream")], body).into_response())
 }
 
-/// The behaviour levels as a node knows them.
+/// The feature levels as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct LevelsState {
     pub(crate) in_force: u32,
     pub(crate) known_here: u32,
-    /// The level that all members know, if it is a higher one.
+    /// The level that all members support, if it is higher than the active one.
     pub(crate) due: Option<u32>,
 }
 
@@ -65,13 +65,13 @@ pub(super) async fn upgrade(State(app): State<Arc<App>>) -> Result<Json<LevelsSt
     Ok(Json(look(&app)))
 }
 
-/// Which pack is meant: its id, or the beginning of its digest.
+/// Request to activate a pack, identified by its id or a prefix of its digest.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct WantedPack {
     pub(crate) pack: String,
 }
 
-/// The pack that new battles are played with.
+/// The pack that new battles use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ActivePack {
     pub(crate) pack: String,
@@ -96,7 +96,8 @@ pub(super) async fn activate(
     Ok(Json(ActivePack { pack: pack.to_string() }))
 }
 
-/// The rules of a studio's own that are meant: as the packs folder has them now, or else as the log keeps them.
+/// Finds scripted rules by id or digest prefix: first by rescanning the packs directory, then among the packs stored in
+/// the Raft log.
 async fn own_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, Refusal> {
     let (engines, folder) = (app.engines.clone(), app.settings.packs_dir.clone());
     let looking = tokio::task::spawn_blocking(move || {
@@ -114,7 +115,7 @@ async fn own_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, Refusa
     if let [(id, _), _, ..] = &found[..] {
         let digests: Vec<String> = found.iter().map(|(_, it)| it.digest.to_string()).collect();
         let text = format!(
-            "the packs folder has {} packs called {id:?}. Name one by its digest: {}",
+            "the packs directory has {} packs with the id {id:?}. Select one by its digest: {}",
             found.len(),
             digests.join(", ")
         );
@@ -126,7 +127,7 @@ async fn own_rules(app: &Arc<App>, name: &str) -> Result<Option<PackRef>, Refusa
     let stored = app.cluster.read(|_, records| PacksView::of(records).list()).value;
     let stored = stored.into_iter().filter(|stored| stored.whole).map(|stored| stored.pack);
     let stored = stored.into_iter().find(|pack| is_it("", pack));
-    // It may be the one that is meant.
+    // A pack that failed to load may be the requested one, so report its error.
     match broken.first() {
         Some(error) if stored.is_none() && app.engines.find(name).is_err() => {
             Err(unusable(error.to_string()))

@@ -1,4 +1,4 @@
-//! What can be asked over the control socket; this file is its table of contents.
+//! The routes of the control socket.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -25,21 +25,21 @@ use crate::rest::App;
 use crate::system::random;
 use crate::text::time::zulu;
 
-/// Why a node that was taken out does nothing any more.
-const REMOVED: &str = "it was removed from its cluster, for ever. To bring its machine back, start it on an empty folder \
-                       and under a new id";
-/// Who gives a command, as its program says.
+/// Reason reported by a node that was removed from its cluster.
+const REMOVED: &str = "this node was permanently removed from its cluster. To reuse its host, start a node with an empty data directory \
+ and a new id";
+/// Header in which the client sends the operator's name.
 pub(super) const OPERATOR: &str = "x-operator";
 
-/// What the routes work on.
+/// State shared by the route handlers.
 #[derive(Clone)]
 struct Operated {
     app: Arc<App>,
-    /// Makes the process drain and end; further times change nothing.
+    /// Cancel to make the process drain and exit. Cancelling again has no effect.
     drain: CancellationToken,
 }
 
-/// The routes of a serving node; `drain` is cancelled when it is asked to stop.
+/// Returns the routes of a node that has started. `drain` is cancelled when the node is asked to stop.
 pub(crate) fn router(desk: Desk, drain: CancellationToken) -> Router {
     let app = desk.app.clone();
     let operated =
@@ -63,7 +63,8 @@ pub(crate) fn router(desk: Desk, drain: CancellationToken) -> Router {
         .method_not_allowed_fallback(unknown)
 }
 
-/// Whoever may use the folder may also say who he is.
+/// Middleware that records the operator's name. The header is trusted, because the client has access to the data
+/// directory.
 async fn name_operator(mut request: Request, next: Next) -> Response {
     let name = request.headers().get(OPERATOR).and_then(|name| name.to_str().ok());
     let operator = name.map_or_else(Operator::of_folder, |name| Operator(name.into()));
@@ -71,24 +72,24 @@ async fn name_operator(mut request: Request, next: Next) -> Response {
     next.run(request).await
 }
 
-/// How this node is now.
+/// The current state of this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct NodeState {
     pub(crate) node: u64,
     pub(crate) pid: u32,
     pub(crate) version: String,
-    /// As at `/ready`.
+    /// The state as reported by `/ready`.
     pub(crate) state: String,
     pub(crate) leader: Option<u64>,
-    /// Players' connections.
+    /// Number of player connections.
     pub(crate) sockets: usize,
-    /// Why it can't serve now.
+    /// Reasons why the node cannot serve at the moment.
     #[serde(default)]
     pub(crate) waits_for: Vec<String>,
 }
 
-/// Whom the console is for.
+/// Request for a console token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct WantedPass {
     pub(crate) role: Role,
@@ -96,15 +97,15 @@ pub(crate) struct WantedPass {
     pub(crate) hours: u64,
 }
 
-/// The way in.
+/// A console login link.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ConsolePass {
-    /// The console's address with the pass in it.
+    /// URL of the console, including the token.
     pub(crate) url: String,
     pub(crate) until: String,
 }
 
-/// Who is in the cluster, and what this node waits for.
+/// The cluster's members, and the reasons why this node cannot serve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ClusterState {
     #[serde(flatten)]
@@ -129,12 +130,12 @@ fn look(app: &App) -> NodeState {
     }
 }
 
-/// Begins what SIGTERM begins, once.
+/// Starts draining, like SIGTERM. Idempotent.
 async fn drain_node(State(of): State<Operated>) -> Json<NodeState> {
     if !of.drain.is_cancelled() {
-        tracing::info!("asked to drain");
+        tracing::info!("drain requested");
         of.drain.cancel();
-        // What the answer says has happened, then.
+        // Wait, so that the response reports the draining state.
         of.app.readiness.reached(health::State::Draining).await;
     }
     Json(look(&of.app))
@@ -146,14 +147,14 @@ async fn console(
 ) -> Result<Json<ConsolePass>, Refusal> {
     let Json(wanted) = wanted.map_err(|why| Refusal::new("VALIDATION_ERROR", why.body_text()))?;
     if !of.app.settings.pages.console {
-        let text = "this node serves no console: start it without CONSOLE=false";
+        let text = "the console is disabled on this node: start it without CONSOLE=false";
         return Err(Refusal::new("NO_CONSOLE", text));
     }
-    tracing::info!(operator = wanted.name, role = ?wanted.role, hours = wanted.hours, "a pass for the console is given");
+    tracing::info!(operator = wanted.name, role = ?wanted.role, hours = wanted.hours, "issued a console token");
     Ok(Json(console_pass(&of.app, wanted)))
 }
 
-/// Signs a pass, and says where it opens the console.
+/// Signs a console token and returns the login link.
 pub(crate) fn console_pass(app: &App, WantedPass { role, name, hours }: WantedPass) -> ConsolePass {
     let until_s = random::wall_ms() / 1_000 + hours.saturating_mul(3_600);
     let pass = app.tokens.sign_pass(&Pass::new(role, name, until_s));
@@ -173,13 +174,13 @@ async fn members(State(of): State<Operated>) -> Json<ClusterState> {
         waits_for.push(REMOVED.to_owned());
     }
     if !waits_for.is_empty() {
-        // Whom it remembers to lead, or that it leads itself, says nothing then.
+        // While the node cannot serve, its view of the leader may be stale, even if that is the node itself.
         view.leader = None;
     }
     Json(ClusterState { view, waits_for })
 }
 
-/// A change of the membership, and how long to wait for it.
+/// Request for a membership change, with a timeout.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ChangeOrder {
@@ -198,6 +199,6 @@ async fn change(
 
 async fn unknown(method: Method, uri: Uri) -> Response {
     let text =
-        format!("{method} {} is nothing that this version of the server can be asked", uri.path());
+        format!("{method} {} is not supported by this version of the server", uri.path());
     (StatusCode::NOT_FOUND, Json(Refusal::new("UNKNOWN_COMMAND", text))).into_response()
 }

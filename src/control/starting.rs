@@ -1,4 +1,4 @@
-//! What can be asked of a node that has not started yet: how it is, what it waits for, and to end.
+//! Control socket routes of a node that is still starting: its state, what it is waiting for, and stopping it.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ struct Starting {
     drain: CancellationToken,
 }
 
-/// The routes of a node that starts; `drain` is cancelled when it is asked to stop.
+/// Returns the routes of a starting node. `drain` is cancelled when the node is asked to stop.
 pub(crate) fn starting_router(
     node: u64,
     readiness: Arc<LocalReadiness>,
@@ -52,9 +52,9 @@ async fn look(State(of): State<Starting>) -> Json<NodeState> {
     Json(of.state())
 }
 
-/// Nobody is here who would have to be sent away.
+/// Stops the node immediately: it has no clients to drain.
 async fn end(State(of): State<Starting>) -> Json<NodeState> {
-    tracing::info!("asked to stop before it has started");
+    tracing::info!("stop requested during startup");
     of.readiness.drain();
     of.drain.cancel();
     Json(of.state())
@@ -77,10 +77,10 @@ async fn members(State(of): State<Starting>) -> Json<ClusterState> {
 
 async fn not_yet(State(of): State<Starting>) -> Refusal {
     let state = of.readiness.now().0.name();
-    let mut text = format!("node {} is {state} and can't do this", of.node);
+    let mut text = format!("node {} is {state} and cannot run this command", of.node);
     for reason in of.readiness.waits_for() {
-        text += &format!("\n  it waits: {reason}");
+        text += &format!("\n  waiting: {reason}");
     }
-    text += "\nGive the command to a node that serves (--data-dir), or again when this one does";
+    text += "\nRun the command against a node that is serving (--data-dir), or retry when this one is";
     Refusal::for_now("STARTING", text)
 }

@@ -1,4 +1,4 @@
-//! The three server processes of the demo, killed without mercy.
+//! The demo's three server processes.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -18,21 +18,21 @@ use crate::system::child;
 use crate::system::child::{ChildServer, Stream};
 use crate::system::ports::ReservedPort;
 
-/// The nodes, by their ids.
+/// The node ids.
 pub(super) const NODES: [u64; 3] = [1, 2, 3];
-/// Longest wait for anything that comes soon.
+/// Timeout for any single step.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// Pause between two looks.
+/// Polling interval.
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
 
-/// A folder that goes when the demo does, unless it is kept.
+/// A temporary directory that is deleted on drop, unless it is kept.
 pub(super) struct DataFolder(Option<PathBuf>);
 
 impl DataFolder {
     pub(super) fn make() -> Result<Self, DemoError> {
         let path = std::env::temp_dir()
             .join(format!("serverv2-demo-{}", crate::system::random::nano_id()));
-        std::fs::create_dir(&path).map_err(|e| DemoError::failed("make a temporary folder")(&e))?;
+        std::fs::create_dir(&path).map_err(|e| DemoError::failed("create a temporary directory")(&e))?;
         Ok(Self(Some(path)))
     }
 
@@ -40,7 +40,7 @@ impl DataFolder {
         self.0.as_deref().unwrap_or_else(|| Path::new(""))
     }
 
-    /// Leaves it where it is: somebody will want to look.
+    /// Keeps the directory for inspection and returns its path.
     pub(super) fn keep(mut self) -> PathBuf {
         self.0.take().unwrap_or_default()
     }
@@ -49,19 +49,19 @@ impl DataFolder {
 impl Drop for DataFolder {
     fn drop(&mut self) {
         if let Some(path) = &self.0 {
-            // A folder left behind in the temporary directory does no harm.
+            // Failing to remove a temporary directory is harmless.
             let _ = std::fs::remove_dir_all(path);
         }
     }
 }
 
-/// Where a node listens, in all its lives.
+/// A node's ports, which stay the same across restarts.
 struct Place {
     http: ReservedPort,
     peers: ReservedPort,
 }
 
-/// How a node sees the cluster, `raft` in `/cluster/status`.
+/// A node's view of the cluster: the `raft` field of `/cluster/status`.
 #[derive(Debug, serde::Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Status {
@@ -71,7 +71,7 @@ pub(super) struct Status {
     pub(super) applied_index: u64,
 }
 
-/// Three nodes that are one cluster.
+/// A cluster of three node processes.
 pub(super) struct Cluster {
     folder: PathBuf,
     places: BTreeMap<u64, Place>,
@@ -81,7 +81,7 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    /// Starts all nodes on empty folders and waits until each says that it is ready.
+    /// Starts all nodes with empty data directories and waits until each is ready.
     pub(super) async fn start(folder: &Path, transcript: &Transcript) -> Result<Self, DemoError> {
         let failed = DemoError::failed("find free ports");
         let take = || ReservedPort::take(Ipv4Addr::LOCALHOST.into()).map_err(|e| failed(&e));
@@ -107,31 +107,31 @@ impl Cluster {
         Ok(cluster)
     }
 
-    /// Where a node serves.
+    /// Returns a node's base URL.
     pub(super) fn url(&self, node: u64) -> String {
         format!("http://127.0.0.1:{}", self.places[&node].http.number())
     }
 
-    /// How a node sees the cluster.
+    /// Returns a node's view of the cluster.
     pub(super) async fn status(&self, node: u64) -> Result<Status, DemoError> {
         let mut answer = get(&format!("{}/cluster/status", self.url(node))).await?;
         serde_json::from_value(answer["raft"].take())
             .map_err(|e| DemoError::failed("read the cluster's status")(&e))
     }
 
-    /// The leader that a node knows.
+    /// Waits until the given node reports a leader, and returns it.
     pub(super) async fn leader(&self, asked: u64) -> Result<u64, DemoError> {
-        eventually("a leader", async || Ok(self.status(asked).await?.leader)).await
+        eventually("leader", async || Ok(self.status(asked).await?.leader)).await
     }
 
-    /// `kill -9`, without waiting for anything.
+    /// Sends SIGKILL to a node without waiting for it to exit.
     pub(super) fn kill(&mut self, node: u64) {
         if let Some(process) = self.running.get_mut(&node) {
             process.kill();
         }
     }
 
-    /// Starts a killed node again on its folder.
+    /// Restarts a killed node with its data directory.
     pub(super) async fn restart(&mut self, node: u64) -> Result<(), DemoError> {
         self.bury(node).await;
         self.transcript.begins(node);
@@ -139,7 +139,7 @@ impl Cluster {
         self.ready(node).await
     }
 
-    /// Kills all nodes and waits for their ends.
+    /// Kills all nodes and waits for them to exit.
     pub(super) async fn end(&mut self) {
         for node in NODES {
             self.kill(node);
@@ -149,7 +149,7 @@ impl Cluster {
 
     async fn bury(&mut self, node: u64) {
         if let Some(mut process) = self.running.remove(&node) {
-            // Killed, it has nothing to say for itself.
+            // The exit status of a killed process is irrelevant.
             let _ = process.ended().await;
             process.read_out().await;
         }
@@ -162,7 +162,7 @@ impl Cluster {
         let listed: Vec<String> = listed.collect();
         let place = &self.places[&node];
         let mut command = child::command("run").map_err(|e| failed(&e))?;
-        // The show is the same whatever the environment sets.
+        // Make the demo independent of settings in the environment.
         for setting in SETTINGS {
             command.env_remove(setting.name);
         }
@@ -183,7 +183,7 @@ impl Cluster {
         let log = Mutex::new(log);
         let transcript = self.transcript.clone();
         let process = ChildServer::start(command, move |stream, line| {
-            // A log that can't be written is no reason to end the show.
+            // Failing to write the log file must not stop the demo.
             let _ = writeln!(log.lock(), "{line}");
             if stream == Stream::Err {
                 transcript.node_line(node, &line);
@@ -197,21 +197,21 @@ impl Cluster {
     async fn ready(&mut self, node: u64) -> Result<(), DemoError> {
         let failed = DemoError::failed("wait for a node to be ready");
         let Some(process) = self.running.get_mut(&node) else {
-            return Err(failed(&"it was killed"));
+            return Err(failed(&"the node was killed"));
         };
         match tokio::time::timeout(PATIENCE, process.ready()).await {
             Ok(Some(_)) => {
                 let url = self.url(node);
-                self.transcript.note(&format!("node {node} serves {url}"));
+                self.transcript.note(&format!("node {node} is serving at {url}"));
                 Ok(())
             }
-            Ok(None) => Err(failed(&format!("node {node} ended before"))),
-            Err(_) => Err(failed(&format!("node {node} is not after {} s", PATIENCE.as_secs()))),
+            Ok(None) => Err(failed(&format!("node {node} exited before it was ready"))),
+            Err(_) => Err(failed(&format!("node {node} is not ready after {} s", PATIENCE.as_secs()))),
         }
     }
 }
 
-/// Looks again and again until there is what was looked for.
+/// Polls `look` until it returns a value or the timeout expires.
 pub(super) async fn eventually<T>(
     what: &'static str,
     mut look: impl AsyncFnMut() -> Result<Option<T>, DemoError>,

@@ -1,4 +1,4 @@
-//! The middle of the show: the leader is killed while it holds a player, and later comes back.
+//! The demo's crash: the leader is killed while a player is connected to it, and is later restarted.
 
 use std::time::{Duration, Instant};
 
@@ -7,15 +7,15 @@ use super::cluster::{Cluster, NODES, eventually};
 use super::player::Player;
 use super::transcript::Transcript;
 
-/// How the leader was killed and what became of the battle.
+/// Record of the leader's crash and the failover.
 pub(super) struct Crash {
-    /// The turn in the middle of which it happened.
+    /// The turn during which the leader was killed.
     pub(super) turn: u64,
     node: u64,
     term: u64,
-    /// The newest committed entry that the leader knew.
+    /// The leader's commit index before the crash.
     index: u64,
-    /// Place and name of the player whom it held, and the skill that was acknowledged.
+    /// Index and name of the player who was connected to the leader, and their acknowledged skill.
     victim: usize,
     name: &'static str,
     skill: Option<String>,
@@ -25,13 +25,13 @@ pub(super) struct Crash {
     third: u64,
     other: &'static str,
     other_at: u64,
-    /// From the kill to the lost player's answer through the third node.
+    /// Time from the kill until the disconnected player got a response through the third node.
     gap: Duration,
-    /// From the kill to the acknowledgement of the other player's choice.
+    /// Time from the kill until the other player's choice was acknowledged.
     choice: Duration,
 }
 
-/// How the killed node came back.
+/// Record of the killed node's restart.
 pub(super) struct Return {
     node: u64,
     turn: u64,
@@ -39,7 +39,8 @@ pub(super) struct Return {
     took: Duration,
 }
 
-/// Plays one turn; the leader is killed in its middle, unless another node leads by then.
+/// Plays one turn and kills the leader in the middle of it. Returns `None`, without killing, if leadership has moved by
+/// then.
 pub(super) async fn crash(
     cluster: &mut Cluster,
     players: &mut [Player; 2],
@@ -49,7 +50,7 @@ pub(super) async fn crash(
     let place = match players.iter().position(|player| player.at == node) {
         Some(place) => place,
         None => {
-            transcript.note(&format!("the leader is node {node} by now: Ann goes there"));
+            transcript.note(&format!("node {node} is now the leader: Ann reconnects to it"));
             players[0].move_to(cluster, node).await?;
             0
         }
@@ -66,15 +67,15 @@ pub(super) async fn crash(
     let (name, other_name) = (victim.name, other.name);
     let third = NODES.into_iter().find(|it| ![node, other.at].contains(it)).unwrap_or_default();
     transcript.scene(&format!(
-        "turn {turn}: {name}'s choice is acknowledged, {other_name}'s is open: kill -9 node {node}, \
-         the leader, which holds {name}"
+        "turn {turn}: {name}'s choice is acknowledged, {other_name}'s is pending: kill -9 node {node}, the \
+         leader, to which {name} is connected"
     ));
     let killed = Instant::now();
     cluster.kill(node);
     victim.come_back(cluster, third).await?;
     let gap = killed.elapsed();
     transcript.scene(&format!(
-        "{other_name}, whose connection to node {} never broke, chooses",
+        "{other_name}, whose connection to node {} was not interrupted, chooses",
         other.at
     ));
     other.choose().await?;
@@ -104,7 +105,7 @@ pub(super) async fn crash(
     }))
 }
 
-/// Starts the killed node again and waits until it has applied what the others had committed.
+/// Restarts the killed node and waits until it has applied everything that the others had committed.
 pub(super) async fn restart(
     cluster: &mut Cluster,
     crash: &Crash,
@@ -112,7 +113,7 @@ pub(super) async fn restart(
     transcript: &Transcript,
 ) -> Result<Return, DemoError> {
     let node = crash.node;
-    transcript.scene(&format!("node {node} is started again on its folder"));
+    transcript.scene(&format!("node {node} is restarted with its data directory"));
     let began = Instant::now();
     cluster.restart(node).await?;
     let index = cluster.status(crash.third).await?.committed_index;
@@ -122,20 +123,19 @@ pub(super) async fn restart(
     })
     .await?;
     let took = began.elapsed();
-    transcript.note(&format!("node {node} follows and has applied all up to #{index}"));
+    transcript.note(&format!("node {node} is a follower and has applied all entries up to #{index}"));
     Ok(Return { node, turn, index, took })
 }
 
 impl Crash {
-    /// The turn must have resolved with the choice that was made before the crash; a pet that fainted
-    /// first uses nothing.
+    /// Checks that the turn resolved with the choice made before the crash. A pet that faints first uses no skill.
     pub(super) fn check(&mut self, players: &[Player; 2]) -> Result<(), DemoError> {
         if std::mem::replace(&mut self.is_checked, true) {
             return Ok(());
         }
         match (self.skill.as_deref(), players[self.victim].skills().1) {
             (Some(chosen), Some(used)) if chosen != used => {
-                let reason = format!("{} had chosen {chosen}, and {used} was used", self.name);
+                let reason = format!("{} chose {chosen}, but {used} was used", self.name);
                 Err(DemoError::Failed { doing: "resolve the turn of the crash", reason })
             }
             _ => Ok(()),
@@ -157,12 +157,12 @@ impl Crash {
         );
         transcript.sum_up("gap", &text);
         let text = format!(
-            "acknowledged {choice} ms after the kill, on the connection to node {} that never broke",
+            "acknowledged {choice} ms after the kill, on the uninterrupted connection to node {}",
             self.other_at
         );
         transcript.sum_up(&format!("{other}'s choice"), &text);
         if let Some(skill) = &self.skill {
-            let text = format!("{skill} stands, as it was acknowledged before the kill");
+            let text = format!("{skill} was preserved, because it was acknowledged before the kill");
             transcript.sum_up(&format!("{name}'s choice"), &text);
         }
     }

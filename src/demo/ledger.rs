@@ -1,10 +1,11 @@
-//! What the nodes say that the log decided: each decision is told once, and all must say the same.
+//! Records the effects that each node logs for each Raft log entry, to print each effect once and to check that all
+//! nodes agree.
 
 use std::collections::BTreeMap;
 
 type Entries = BTreeMap<u64, Vec<String>>;
 
-/// Decisions by log index, those of all nodes and those that each node has told in its present life.
+/// Effects by log index: as first reported by any node, and per node since its last start.
 #[derive(Default)]
 pub(super) struct Ledger {
     decided: Entries,
@@ -12,7 +13,7 @@ pub(super) struct Ledger {
 }
 
 impl Ledger {
-    /// A node says what an entry decided; true if nobody has said it before.
+    /// Records an effect that a node reported for an entry. Returns `true` if no node has reported it before.
     pub(super) fn hear(&mut self, node: u64, index: u64, text: &str) -> bool {
         let told = self.told.entry(node).or_default().entry(index).or_default();
         let place = told.len();
@@ -25,24 +26,24 @@ impl Ledger {
         is_new
     }
 
-    /// A new life of this node begins: it tells what it applies from here on.
+    /// Forgets a node's reports when it restarts. It reports the entries that it applies from then on.
     pub(super) fn begins(&mut self, node: u64) {
         self.told.remove(&node);
     }
 
-    /// How many decisions this node told, if they are all there have been since its first one; else
-    /// what is different.
+    /// Checks that the node reported exactly the known effects from its first entry onwards. Returns their number, or a
+    /// description of the difference.
     pub(super) fn compare(&self, node: u64) -> Result<usize, String> {
         let Some((told, first)) =
             self.told.get(&node).and_then(|told| Some((told, *told.first_key_value()?.0)))
         else {
-            return Err(format!("node {node} has told no decision"));
+            return Err(format!("node {node} has reported no effects"));
         };
         for (index, decided) in self.decided.range(first..) {
             let told = told.get(index).map(Vec::as_slice).unwrap_or_default();
             if told != decided {
                 return Err(format!(
-                    "at log index {index} node {node} says {told:?}, not {decided:?}"
+                    "at log index {index} node {node} reported {told:?}, expected {decided:?}"
                 ));
             }
         }
@@ -59,7 +60,7 @@ mod tests {
         let mut ledger = Ledger::default();
         let heard = [(1, 7, "a"), (2, 7, "a"), (2, 7, "a"), (1, 7, "a"), (1, 8, "b"), (2, 8, "b")];
         let new = heard.map(|(node, index, text)| ledger.hear(node, index, text));
-        assert_eq!(new, [true, false, true, false, true, false], "an entry may say a thing twice");
+        assert_eq!(new, [true, false, true, false, true, false], "an entry may have the same effect twice");
         assert_eq!((ledger.compare(1), ledger.compare(2)), (Ok(3), Ok(3)));
     }
 
@@ -73,7 +74,7 @@ mod tests {
         assert_eq!(ledger.compare(1), Ok(2));
         assert!(ledger.compare(2).unwrap_err().contains("index 8 node 2"));
         assert!(ledger.compare(3).unwrap_err().contains("index 8 node 3"));
-        assert!(ledger.compare(4).unwrap_err().contains("no decision"));
+        assert!(ledger.compare(4).unwrap_err().contains("no effects"));
     }
 
     #[test]

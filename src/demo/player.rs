@@ -1,4 +1,4 @@
-//! A player of the demo: chooses the strongest skill there is and tells what happens to it.
+//! A demo player, who always chooses the strongest skill and writes its events to the transcript.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -11,17 +11,17 @@ use super::cluster::{Cluster, eventually};
 use super::transcript::Transcript;
 use crate::client::{Socket, list, rest, strongest};
 
-/// Pause before a client tries again to connect.
+/// Delay before a client retries connecting.
 const CONNECT_AGAIN: Duration = Duration::from_millis(20);
 
-/// How a battle ended, as one player was told.
+/// The result of a battle, as received by one player.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Ending {
-    /// The winner's name; `None` is a draw.
+    /// The winner's name, or `None` for a draw.
     pub(super) winner: Option<String>,
-    /// Why.
+    /// The reason why the battle ended.
     pub(super) reason: String,
-    /// Number of the last message.
+    /// Sequence number of the last message.
     pub(super) last: u64,
 }
 
@@ -32,19 +32,19 @@ impl fmt::Display for Ending {
     }
 }
 
-/// What is asked of the players.
+/// The kind of choice that the battle requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Prompt {
     Turn,
     Switch,
 }
 
-/// See the module's text.
+/// A demo player with its socket and its view of the battle.
 pub(super) struct Player {
     pub(super) name: &'static str,
-    /// The node that holds the socket.
+    /// The node that the socket is connected to.
     pub(super) at: u64,
-    /// Which of the sample teams.
+    /// Index of the sample team.
     variant: usize,
     id: String,
     session: String,
@@ -54,17 +54,17 @@ pub(super) struct Player {
     names: HashMap<String, String>,
     opponent: String,
     asked: bool,
-    /// What was asked last, of whomever.
+    /// The most recent prompt, to either player.
     prompt: Option<Prompt>,
     turn: u64,
-    /// The skill chosen last, and the one that an own pet used last.
+    /// The last skill that this player chose, and the last one that its pet used.
     chosen: Option<String>,
     used: Option<String>,
     end: Option<Ending>,
 }
 
 impl Player {
-    /// A new guest, named and connected to this node.
+    /// Creates a guest with the given name and connects it to the given node.
     pub(super) async fn create(
         (name, variant): (&'static str, usize),
         (cluster, at): (&Cluster, u64),
@@ -99,7 +99,7 @@ impl Player {
         })
     }
 
-    /// Joins the queue with a team of the starter pack.
+    /// Joins the queue with a team from the starter pack.
     pub(super) async fn queue(&mut self) -> Result<(), DemoError> {
         let player = self.id.parse().map_err(|e| DemoError::failed("read the guest's id")(&e))?;
         let team = crate::battle::starter::sample_team(player, self.name, self.variant);
@@ -108,7 +108,7 @@ impl Player {
         Ok(())
     }
 
-    /// Waits for the match, looks at the battle and says to be ready.
+    /// Waits for a match, fetches the battle state and sends `ready`.
     pub(super) async fn enter_battle(&mut self) -> Result<(), DemoError> {
         loop {
             let (event, data) = self.socket.event().await?;
@@ -129,13 +129,13 @@ impl Player {
         Ok(())
     }
 
-    /// Waits until the room is closed, which it is once the end is in the log.
+    /// Waits until the room is closed, which happens once the result is in the Raft log.
     pub(super) async fn until_closed(&mut self) -> Result<(), DemoError> {
         while self.socket.event().await?.0 != "roomClosed" {}
         Ok(())
     }
 
-    /// Comes back to another node after the connection was lost, with the same session.
+    /// Waits until the connection is lost, then reconnects to another node with the same session.
     pub(super) async fn come_back(&mut self, cluster: &Cluster, at: u64) -> Result<(), DemoError> {
         while let Some((event, data)) = self.socket.event_or_loss().await? {
             if event == "battleEvent" {
@@ -145,11 +145,11 @@ impl Player {
         self.move_to(cluster, at).await
     }
 
-    /// Connects to another node with the same session, and asks how the battle stands.
+    /// Connects to another node with the same session and fetches the battle state.
     pub(super) async fn move_to(&mut self, cluster: &Cluster, at: u64) -> Result<(), DemoError> {
         let (url, id, session) = (cluster.url(at), self.id.clone(), self.session.clone());
         self.socket = eventually("connection", async || {
-            // As clients do: tried again until somebody answers.
+            // Retry until the connection succeeds, as real clients do.
             let socket = Socket::connect(&url, (&id, &session), None).await.ok();
             if socket.is_none() {
                 tokio::time::sleep(CONNECT_AGAIN).await;
@@ -159,11 +159,11 @@ impl Player {
         .await?;
         self.at = at;
         let turn = self.look().await?;
-        self.tell(&format!("is at node {at} with the same session; getState: turn {turn} is over"));
+        self.tell(&format!("is connected to node {at} with the same session; getState: turn {turn} is over"));
         Ok(())
     }
 
-    /// Reads the battle's state and learns the names in it.
+    /// Fetches the battle state, records the names in it and returns the current turn.
     async fn look(&mut self) -> Result<u64, DemoError> {
         let state = self.socket.ask("getState", None).await?;
         for player in list(&state["players"]) {
@@ -187,7 +187,7 @@ impl Player {
         }
     }
 
-    /// Reads messages until a choice is asked of anyone (both players are told), or the battle is over.
+    /// Reads messages until either player is prompted for a choice (both receive the prompt), or the battle ends.
     pub(super) async fn until_prompt(&mut self) -> Result<Option<Ending>, DemoError> {
         self.prompt = None;
         while self.end.is_none() && self.prompt.is_none() {
@@ -199,23 +199,23 @@ impl Player {
         Ok(self.end.clone())
     }
 
-    /// Whether both players are asked for their next action.
+    /// Returns whether both players are prompted for their next action.
     pub(super) fn is_turn(&self) -> bool {
         self.prompt == Some(Prompt::Turn)
     }
 
-    /// The turn that is being played.
+    /// Returns the current turn.
     pub(super) fn turn(&self) -> u64 {
         self.turn
     }
 
-    /// The skill chosen last and the skill that an own pet used last; they are the same unless the
-    /// pet could not act.
+    /// Returns the last skill chosen and the last skill used by this player's pet. They are the same unless the pet
+    /// could not act.
     pub(super) fn skills(&self) -> (Option<&str>, Option<&str>) {
         (self.chosen.as_deref(), self.used.as_deref())
     }
 
-    /// Chooses, if a choice is asked.
+    /// Submits a choice if this player was prompted for one.
     pub(super) async fn choose(&mut self) -> Result<(), DemoError> {
         if !std::mem::take(&mut self.asked) {
             return Ok(());
@@ -226,7 +226,7 @@ impl Player {
         let Some(choice) = best else {
             return Err(DemoError::Failed {
                 doing: "choose",
-                reason: "there is nothing to choose".to_owned(),
+                reason: "no choices are available".to_owned(),
             });
         };
         self.socket.ask("submitPlayerSelection", Some(choice)).await?;
@@ -246,12 +246,12 @@ impl Player {
         let line = match text_of(message, "type") {
             "TURN_START" => {
                 self.turn = data["turn"].as_u64().unwrap_or_default();
-                format!("turn {} is played", self.turn)
+                format!("turn {} starts", self.turn)
             }
             kind @ ("TURN_ACTION" | "FORCED_SWITCH" | "FAINT_SWITCH") => {
                 let is_turn = kind == "TURN_ACTION";
                 self.prompt = Some(if is_turn { Prompt::Turn } else { Prompt::Switch });
-                // One id, or a list of them.
+                // `player` is a single id or a list of ids.
                 self.asked =
                     data["player"] == self.id || list(&data["player"]).any(|id| *id == self.id);
                 return Ok(());
@@ -266,12 +266,12 @@ impl Player {
             "DAMAGE" => {
                 let target = self.named(text("target"));
                 let (lost, left, of) = (&data["damage"], &data["currentHp"], &data["maxHp"]);
-                format!("{target} loses {lost} and has {left} of {of}")
+                format!("{target} loses {lost} HP and has {left} of {of}")
             }
             "PET_DEFEATED" => format!("{} faints", self.named(text("pet"))),
             "PET_SWITCH" => {
                 self.look().await?;
-                format!("{} comes in", self.named(text("toPet")))
+                format!("{} is switched in", self.named(text("toPet")))
             }
             "BATTLE_END" => {
                 let winner = data["winner"].as_str().map(|id| self.named(id));

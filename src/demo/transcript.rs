@@ -1,6 +1,6 @@
-//! What the audience reads: scenes, what each player does, the battle, and what the log decided.
+//! The demo's output: section headings, player actions, battle messages and the effects of Raft log entries.
 //!
-//! Three nodes and two players know of each thing. It is told once, when the first of them tells it.
+//! Each event can be reported by three nodes or by two players. It is printed once, on the first report.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -11,19 +11,19 @@ use serde_json::Value as Json;
 use super::ledger::Ledger;
 use crate::system::output::{plain, say};
 
-/// Prints lines in the order in which they happen, each with its time.
+/// Prints timestamped lines in the order in which events happen.
 #[derive(Clone)]
 pub(super) struct Transcript {
     begin: Instant,
     told: Arc<Mutex<Told>>,
 }
 
-/// Behind a lock, because readers of three nodes and the show itself take turns.
+/// Shared state. It is behind a lock because the log readers of three nodes and the demo itself all use it.
 #[derive(Default)]
 struct Told {
     names: Vec<(String, String)>,
     ledger: Ledger,
-    /// Number of the battle's last message.
+    /// Sequence number of the last battle message that was printed.
     message: u64,
 }
 
@@ -32,32 +32,32 @@ impl Transcript {
         Self { begin: Instant::now(), told: Arc::default() }
     }
 
-    /// From here on this id is printed as a name.
+    /// Registers a name to print in place of an id from now on.
     pub(super) fn call(&self, id: &str, name: &str) {
         self.told.lock().call(id, name);
     }
 
-    /// What happens next.
+    /// Prints a section heading.
     pub(super) fn scene(&self, title: &str) {
         say(&format!("\n== {title}"));
     }
 
-    /// Something worth saying.
+    /// Prints a note.
     pub(super) fn note(&self, text: &str) {
         self.line("", text);
     }
 
-    /// A line of the summary.
+    /// Prints a line of the summary.
     pub(super) fn sum_up(&self, what: &str, text: &str) {
         say(&format!("  {what:<16} {text}"));
     }
 
-    /// Something a player does.
+    /// Prints a player's action.
     pub(super) fn player(&self, name: &str, text: &str) {
         self.line(name, text);
     }
 
-    /// A message of the battle, which both players hear.
+    /// Prints a battle message once, although both players receive it.
     pub(super) fn battle(&self, number: u64, text: &str) {
         let is_new = {
             let mut told = self.told.lock();
@@ -70,7 +70,7 @@ impl Transcript {
         }
     }
 
-    /// A line of a node's log: printed if it tells first what the replicated log decided.
+    /// Handles a node's log line, and prints it if it is the first report of an effect.
     pub(super) fn node_line(&self, node: u64, line: &str) {
         let Ok(entry) = serde_json::from_str::<Json>(line) else { return };
         if entry["target"] != crate::gateway::dispatcher::TRANSCRIPT {
@@ -94,12 +94,12 @@ impl Transcript {
         }
     }
 
-    /// A node begins a new life.
+    /// Records that a node has restarted.
     pub(super) fn begins(&self, node: u64) {
         self.told.lock().ledger.begins(node);
     }
 
-    /// How many decisions this node told, if it told what the others did.
+    /// Checks that the node reported the same effects as the others, and returns their number.
     pub(super) fn compare(&self, node: u64) -> Result<usize, String> {
         self.told.lock().ledger.compare(node)
     }
@@ -123,7 +123,7 @@ impl Told {
     }
 }
 
-/// A choice in words: `select A {"type":"use-skill","skill":"…"}` is longer than what it says.
+/// Shortens a JSON choice such as `select A {"type":"use-skill","skill":"…"}` to plain words.
 fn without_json(text: &str) -> String {
     let choice = text.find(" {").and_then(|at| {
         let choice: Json = serde_json::from_str(&text[at + 1..]).ok()?;

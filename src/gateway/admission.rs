@@ -1,7 +1,7 @@
-//! Who may connect (contract 3.2), and when a token that was good at the door is good no longer.
+//! Authentication of Socket.IO connections (contract 3.2), and disconnection of sockets whose token is no longer valid.
 //!
-//! A revocation reaches a socket from two sides, and one of them always does: whoever connects looks for
-//! revocations after the socket is in the table, and whoever applies one looks through the table.
+//! A revocation cannot be missed: a connecting socket checks for revocations after it is added to the session table,
+//! and applying a revocation scans that table. At least one of the two sees the other.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -23,27 +23,28 @@ use crate::sockets::socket::{HeldToken, LocalSocket};
 use crate::sockets::wire::{HandshakeAuth, HandshakeError};
 use crate::system::random;
 
-/// Without word from a majority for this long, a node lets go of who is here by token: other nodes
-/// would know better.
+/// Time without contact with a majority after which a node disconnects token-authenticated sockets, because it may have
+/// missed revocations.
 const ISOLATION_MAX: Duration = Duration::from_secs(5);
-/// How often that is looked at.
+/// Interval between isolation checks.
 const LOOK_PERIOD: Duration = Duration::from_millis(250);
-/// How often a client may ask to be let in over one connection. Those of the library begin another one each time.
+/// Maximum number of CONNECT attempts on one connection. The Socket.IO client library opens a new connection for each
+/// attempt.
 pub(crate) const KNOCKS_MAX: u32 = 16;
 
-/// Counts that. It stands in the extensions of the request with which the connection began.
+/// Counter of CONNECT attempts, stored in the extensions of the request that opened the connection.
 #[derive(Clone, Default)]
 pub(super) struct Knocks(Arc<AtomicU32>);
 
 impl Knocks {
-    /// Counts one more; false if it is one too many.
+    /// Counts an attempt. Returns `false` if it exceeds the limit.
     pub(super) fn are_few(socket: &SocketRef) -> bool {
         let knocks = socket.req_parts().extensions.get::<Self>();
         knocks.is_none_or(|Self(count)| count.fetch_add(1, Ordering::Relaxed) < KNOCKS_MAX)
     }
 }
 
-/// What the query of a handshake may say (contract 3.2).
+/// Query parameters of a handshake (contract 3.2).
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Handshake {
@@ -52,17 +53,17 @@ struct Handshake {
     token: Option<String>,
 }
 
-/// Who is let in.
+/// The identity of an authenticated client.
 pub(super) struct Identity {
     pub(super) account: Player,
-    /// The session id that the client chose.
+    /// The session id that the client chose, if any.
     pub(super) session: Option<String>,
-    /// The token by which the player proved to be himself.
+    /// The token with which the player authenticated, if any.
     pub(super) token: Option<HeldToken>,
 }
 
 impl Gateway {
-    /// The rows of contract 3.2, in its order.
+    /// Authenticates a client, applying the checks of contract 3.2 in order.
     pub(super) async fn identify(
         &self,
         socket: &SocketRef,
@@ -98,7 +99,8 @@ impl Gateway {
         Ok(Identity { account, session: given(handshake.session_id), token })
     }
 
-    /// Whether this socket, which is in the table now, may stay; if not, it is made to go.
+    /// Rechecks the token of a socket that is now in the session table. If the check fails, disconnects the socket and
+    /// returns `false`.
     pub(super) fn may_stay(&self, socket: &LocalSocket) -> bool {
         let Some(token) = socket.token else { return true };
         match access::still_counts(&self.cluster, token.id) {
@@ -120,8 +122,8 @@ impl From<Refused> for HandshakeError {
     }
 }
 
-/// Lets go of all who are here by token once this node has been alone for too long. Ends with the
-/// dispatcher, whose progress `delivered` tells.
+/// Disconnects all token-authenticated sockets once this node has been isolated for too long. Runs until the dispatcher
+/// stops and drops the sender of `delivered`.
 pub(super) async fn watch_isolation(
     cluster: Cluster,
     sessions: Arc<LocalSessions>,
@@ -134,7 +136,7 @@ pub(super) async fn watch_isolation(
         }
         let held = sessions.with_token(|_| true);
         if !held.is_empty() {
-            warn!(sockets = held.len(), "no majority is reached: who is here by token is cut");
+            warn!(sockets = held.len(), "cannot reach a majority: disconnecting token-authenticated sockets");
         }
         held.iter().for_each(|socket| socket.cut(Cut::Isolated));
     }
