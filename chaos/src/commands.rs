@@ -1,4 +1,4 @@
-//! The command line: its commands, and what each one does.
+//! Command-line interface of the chaos tool.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -18,9 +18,9 @@ use crate::run::{self, Order};
 use crate::scenarios;
 use crate::workload::Crowd;
 
-/// Breaks every promise of a cluster from outside, and says which one did not hold.
+/// Injects faults into a cluster and reports which invariants were violated.
 ///
-/// Exit codes: 0 valid, 1 a promise did not hold, 2 nobody can say, 3 this program itself has failed.
+/// Exit codes: 0 valid, 1 invariant violated, 2 inconclusive, 3 error in this tool.
 #[derive(Parser)]
 #[command(version)]
 pub(crate) struct Cli {
@@ -29,7 +29,7 @@ pub(crate) struct Cli {
 }
 
 impl Cli {
-    /// How the nodes of what is asked for are joined.
+    /// Returns the network mode of the requested command.
     pub(crate) fn mode(&self) -> Mode {
         match &self.command {
             Command::Run(args) => args.mode,
@@ -38,7 +38,7 @@ impl Cli {
         }
     }
 
-    /// Does what is asked for.
+    /// Executes the command.
     pub(crate) async fn act(self) -> Result<Verdict, Broken> {
         match self.command {
             Command::Run(args) => Ok(run::judged(&args.order(None)?).await?.0),
@@ -53,75 +53,76 @@ impl Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// One run: a plan by the seed, then a verdict and a report.
+    /// Do one run with a seeded fault plan, then print the verdict and write a report.
     Run(RunArgs),
-    /// Run after run, each with the next seed; only the evidence of those that are not valid is kept.
+    /// Repeat runs with successive seeds, keeping the evidence only of runs that are not valid.
     Long(LongArgs),
-    /// A plan that once broke a promise, by its name; without one they are listed.
+    /// Run a named regression scenario, or list all scenarios if no name is given.
     Scenario {
         name: Option<String>,
         #[command(flatten)]
         place: Place,
     },
-    /// Hunts the bugs that a server built for it has on purpose; each must be noticed.
+    /// Check that every planted bug is detected; needs a server built with the bugs.
     Bugs(BugsArgs),
-    /// Not for people: a process of a way that takes its time.
+    /// Internal: helper process that delays the packets of a link.
     #[command(hide = true)]
     HoldPackets(HoldArgs),
-    /// Judges a kept folder of evidence again.
+    /// Check a saved evidence directory again.
     Replay {
-        /// The folder of a run.
+        /// Evidence directory of a run.
         folder: PathBuf,
     },
 }
 
 #[derive(Args, Clone)]
 struct RunArgs {
-    /// How the nodes are joined, and so what can be broken.
+    /// Network mode, which determines the available faults.
     #[arg(long, value_enum, default_value_t)]
     mode: Mode,
-    /// Decides what breaks when, and what actors do; drawn if it is not given, and printed.
+    /// Seed for the fault plan and the actors; random and printed if omitted.
     #[arg(long)]
     seed: Option<u64>,
-    /// How long the cluster is broken, such as 90s, 10m, 1h.
+    /// Duration of the fault phase, such as 90s, 10m or 1h.
     #[arg(long = "for", default_value = "120s", value_parser = duration)]
     length: Duration,
-    /// Nodes of the cluster.
+    /// Number of nodes in the cluster.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=5))]
     nodes: u8,
     #[command(flatten)]
     place: Place,
-    /// Only these faults, by name, with commas between; `none` for none.
+    /// Comma-separated names of the faults to inject, or `none`.
     #[arg(long, value_delimiter = ',')]
     faults: Vec<String>,
-    /// Gives the nodes disks that only say that they sync. A run with a power cut must then be invalid: the proof that
-    /// a loss is noticed.
+    /// Give the nodes disks that only pretend to sync.
+    ///
+    /// A run with a power cut must then be invalid, which proves that data loss is detected.
     #[arg(long)]
     lying_disks: bool,
-    /// Breaks processes, the network, and Redis at the same time, instead of processes or the network.
+    /// Inject process, network and Redis faults concurrently, instead of one process or network fault at a time.
     #[arg(long)]
     overlap: bool,
-    /// Players who fight.
+    /// Number of players that play battles.
     #[arg(long, default_value_t = Crowd::default().fighters)]
     fighters: u32,
-    /// So many of them use the official Socket.IO client, where Node and the packages of `tests/js` are installed.
+    /// Number of those players that use the official Socket.IO client; needs Node.js and the packages of `tests/js`.
     #[arg(long, default_value_t = Crowd::default().npm)]
     npm: u32,
-    /// Who logs in and out.
+    /// Number of clients that log in and out.
     #[arg(long, default_value_t = Crowd::default().tokens)]
     tokens: u32,
-    /// Plays these games by turns, each by rules of its own, instead of the built-in one.
+    /// Rotate between these games with scripted rules instead of playing the built-in one.
     #[arg(long, value_enum, value_delimiter = ',')]
     games: Vec<Game>,
 }
 
-/// What is run, and where the evidence goes.
+/// Paths of the server binary and the output.
 #[derive(Args, Clone)]
 struct Place {
-    /// The server binary.
+    /// Server binary.
     #[arg(long, env = "SERVERV2_BIN", default_value = "target/debug/serverv2")]
     server: PathBuf,
-    /// The folder of evidence; each run has a folder in it.
+    /// Evidence directory, with one subdirectory per run.
     #[arg(long, default_value = "target/chaos")]
     out: PathBuf,
 }
@@ -130,37 +131,38 @@ struct Place {
 struct LongArgs {
     #[command(flatten)]
     run: RunArgs,
-    /// How long in all.
+    /// Total duration of all runs.
     #[arg(long, default_value = "1h", value_parser = duration)]
     total: Duration,
-    /// One fault of nodes or their network at a time, as in a single run.
+    /// Inject one process or network fault at a time, as in a single run.
     #[arg(long)]
     in_turn: bool,
 }
 
-/// Runs of a row that this program may fail to do, such as on a machine too busy to start nodes.
+/// Number of runs in a series that may fail because of this tool, for example on a host that is too busy to start
+/// nodes.
 const FAILURES_MAX: usize = 10;
-/// Seeds that are drawn are short enough to be said aloud.
+/// Range of random seeds, kept short so that they are easy to pass on.
 const SEEDS: std::ops::Range<u64> = 0..1_000_000;
 
 fn duration(text: &str) -> Result<Duration, String> {
     let digits = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
-    let number: u64 = digits.parse().map_err(|_| format!("{text} is no time"))?;
+    let number: u64 = digits.parse().map_err(|_| format!("{text} is not a duration"))?;
     let seconds = match &text[digits.len()..] {
         "s" | "" => 1,
         "m" => 60,
         "h" => 3_600,
-        unit => return Err(format!("{unit} is no unit: s, m or h")),
+        unit => return Err(format!("unknown unit {unit}: use s, m or h")),
     };
     Ok(Duration::from_secs(number.saturating_mul(seconds)))
 }
 
 impl RunArgs {
-    /// What is to be run; with another seed, if one is given.
+    /// Builds the run configuration, optionally overriding the seed.
     fn order(&self, seed: Option<u64>) -> Result<Order, Broken> {
         let seed = seed.or(self.seed).unwrap_or_else(|| rand::rng().random_range(SEEDS));
         let by_name = |name: &String| {
-            let unknown = || Broken::new("read --faults", format!("no fault is called {name}"));
+            let unknown = || Broken::new("read --faults", format!("unknown fault {name}"));
             Kind::from_name(name).ok_or_else(unknown)
         };
         let kinds = match self.faults.as_slice() {
@@ -191,7 +193,7 @@ impl RunArgs {
     }
 }
 
-/// Runs a scenario; without a name they are listed.
+/// Runs a scenario, or lists all scenarios if no name is given.
 async fn scenario(name: Option<&str>, place: &Place) -> Result<Verdict, Broken> {
     let Some(name) = name else {
         for scenario in scenarios::ALL {
@@ -199,13 +201,13 @@ async fn scenario(name: Option<&str>, place: &Place) -> Result<Verdict, Broken> 
         }
         return Ok(Verdict::Valid);
     };
-    let unknown = || Broken::new("find the scenario", format!("none is called {name}"));
+    let unknown = || Broken::new("find the scenario", format!("unknown scenario {name}"));
     let scenario = scenarios::by_name(name).ok_or_else(unknown)?;
     println!("{name}: {}", scenario.story);
     Ok(run::judged(&scenario.order(place.server.clone(), &place.out)).await?.0)
 }
 
-/// Runs again and again, each time with the next seed.
+/// Repeats runs with successive seeds.
 async fn long(args: &LongArgs) -> Result<Verdict, Broken> {
     let (began, mut track) = (Instant::now(), Track::default());
     let first = args.run.order(None)?.seed;
@@ -221,7 +223,7 @@ async fn long(args: &LongArgs) -> Result<Verdict, Broken> {
                 track.add(order.seed, verdict, &measures);
             }
             Err(error) if track.failed < FAILURES_MAX => {
-                println!("seed {}: chaos itself has failed: {error}", order.seed);
+                println!("seed {}: the chaos tool failed: {error}", order.seed);
                 track.failed += 1;
                 track.runs += 1;
             }

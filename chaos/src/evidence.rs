@@ -1,5 +1,5 @@
-//! What a run has left behind, read again and put in order: operations with both their ends, what sockets
-//! heard, what the nodes say that the log decided.
+//! Loads and indexes the evidence of a run: operations with their invocations and results, events received by sockets,
+//! and the effects that the nodes logged.
 
 pub(crate) mod ledger;
 pub(crate) mod model;
@@ -17,7 +17,7 @@ use crate::faults::{Effect, Kind, Lane};
 use crate::record::log::{self, Written};
 use crate::record::{self, Actor, Call, Class, Heard, Life, Line, Nanos, OpId, Outcome, Status};
 
-/// An operation.
+/// A client operation.
 #[derive(Clone, Debug)]
 pub(crate) struct Op {
     pub(crate) id: OpId,
@@ -25,12 +25,12 @@ pub(crate) struct Op {
     pub(crate) node: usize,
     pub(crate) call: Call,
     pub(crate) invoked: Nanos,
-    /// For ever, if it never did.
+    /// `Nanos::MAX` if the operation never returned.
     pub(crate) returned: Nanos,
     pub(crate) class: Class,
     pub(crate) code: String,
     pub(crate) out: Value,
-    /// The connection over which it was asked, if it was one.
+    /// The socket on which it was sent, if any.
     pub(crate) socket: Option<String>,
 }
 
@@ -39,16 +39,16 @@ impl Op {
         self.class == Class::Ok
     }
 
-    /// In a few words, for people who look for it.
+    /// Returns a short description that identifies the operation in the history.
     pub(crate) fn told(&self) -> String {
         let Self { id, actor, node, class, code, .. } = self;
         let at = seconds(self.invoked);
         let name = self.call.name();
-        format!("op {id} ({name} by {actor} at node {}, {at:.3} s, {class:?} {code})", node + 1)
+        format!("op {id} ({name} by {actor} on node {}, {at:.3} s, {class:?} {code})", node + 1)
     }
 }
 
-/// Something that a socket heard.
+/// An event received by a socket.
 #[derive(Clone, Debug)]
 pub(crate) struct Hearing {
     pub(crate) at: Nanos,
@@ -60,13 +60,13 @@ pub(crate) struct Hearing {
 }
 
 impl Hearing {
-    /// Whose it is, as the nodes' logs write it.
+    /// Returns the `player:session` key, in the format of the node logs.
     pub(crate) fn key(&self) -> String {
         format!("{}:{}", self.player, self.session)
     }
 }
 
-/// A fault that was tried.
+/// An attempted fault injection.
 #[derive(Clone, Debug)]
 pub(crate) struct Fault {
     pub(crate) number: u32,
@@ -80,30 +80,30 @@ pub(crate) struct Fault {
 }
 
 impl Fault {
-    /// One that was begun, and of whose end nothing is known.
+    /// Creates a fault that has started and has no known end yet.
     fn begun(number: u32, kind: String, lane: String, nodes: Vec<String>, begins: Nanos) -> Self {
         let outcome = Outcome::Indeterminate { reason: "it never ended".to_owned() };
         let effects = Kind::from_name(&kind).map_or(&[][..], Kind::effects);
         Self { number, kind, lane, nodes, begins, ends: Nanos::MAX, outcome, effects }
     }
 
-    /// Whether it does this to those whom it concerns.
+    /// Whether the fault has this effect on its targets.
     pub(crate) fn has(&self, effect: Effect) -> bool {
         self.effects.contains(&effect)
     }
 
-    /// Whether it is one of nodes or of their network, and not of Redis.
+    /// Whether this is a node or network fault, rather than a Redis fault.
     pub(crate) fn is_of_nodes(&self) -> bool {
         self.lane != Lane::Redis.name()
     }
 
-    /// Whether it concerns the node at this place.
+    /// Whether the fault targets the node at this index.
     pub(crate) fn concerns(&self, node: usize) -> bool {
         self.nodes.contains(&(node + 1).to_string())
     }
 }
 
-/// What was found at the end by asking.
+/// An observation made by querying the cluster at the end of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Found {
     pub(crate) at: Nanos,
@@ -113,7 +113,7 @@ pub(crate) struct Found {
     pub(crate) answer: String,
 }
 
-/// What a process and its folder took at a moment.
+/// Sample of the resource usage of a node's process and data directory.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Footprint {
     pub(crate) at: Nanos,
@@ -123,10 +123,10 @@ pub(crate) struct Footprint {
     pub(crate) folder_bytes: u64,
 }
 
-/// How far the mirror was.
+/// Sample of the Redis mirror's progress.
 #[derive(Clone, Debug)]
 pub(crate) struct Mirror {
-    /// When Redis was asked, and when its answer was there: it was so at a moment in between.
+    /// When the query was sent and when its reply arrived. The sample was taken in between.
     pub(crate) asked: Nanos,
     pub(crate) at: Nanos,
     pub(crate) up: bool,
@@ -134,7 +134,7 @@ pub(crate) struct Mirror {
     pub(crate) applied: u64,
 }
 
-/// The first line of the history.
+/// The run's parameters, from the first line of the history.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Head {
     pub(crate) seed: u64,
@@ -148,7 +148,7 @@ pub(crate) struct Head {
     pub(crate) games: Vec<String>,
 }
 
-/// All of it.
+/// All evidence of a run.
 #[derive(Default)]
 pub(crate) struct Evidence {
     pub(crate) head: Head,
@@ -161,7 +161,7 @@ pub(crate) struct Evidence {
     pub(crate) mirror: Vec<Mirror>,
     pub(crate) phases: Vec<(Nanos, String)>,
     pub(crate) found: Vec<Found>,
-    /// By room, what a battle's report tells: the types and digests of its messages.
+    /// Each battle's report by room id: the types and digests of its messages.
     pub(crate) reports: BTreeMap<String, Vec<(String, String)>>,
     pub(crate) logs: Vec<Vec<Written>>,
     pub(crate) ledger: Ledger,
@@ -169,7 +169,7 @@ pub(crate) struct Evidence {
 }
 
 impl Evidence {
-    /// Reads a folder.
+    /// Reads the evidence from a directory.
     pub(crate) fn read(folder: &Path) -> Result<Self, Broken> {
         let mut evidence = Self::of_lines(record::read(folder)?);
         for place in 0..evidence.head.nodes {
@@ -179,18 +179,18 @@ impl Evidence {
         Ok(evidence)
     }
 
-    /// Makes of the logs what they say.
+    /// Builds the ledger from the node logs and replays it.
     pub(crate) fn understand(&mut self) {
         let clocks_are_right = !self.faults.iter().any(|fault| fault.has(Effect::Misdates));
         self.ledger = Ledger::read(&self.logs, clocks_are_right);
         self.replay = Replay::of(&self.ledger);
     }
 
-    /// Puts lines in order.
+    /// Builds the evidence from history lines.
     pub(crate) fn of_lines(lines: Vec<Line>) -> Self {
         let mut evidence = Self::default();
         let mut open: BTreeMap<OpId, Op> = BTreeMap::new();
-        // The last connection of each actor.
+        // Each actor's latest socket.
         let mut sockets: BTreeMap<Actor, String> = BTreeMap::new();
         for line in lines {
             match line {
@@ -253,7 +253,7 @@ impl Evidence {
     fn fault_ends(&mut self, at: Nanos, number: u32, outcome: Outcome) {
         match self.faults.iter_mut().find(|fault| fault.number == number) {
             Some(fault) => (fault.ends, fault.outcome) = (at, outcome),
-            // It was not even begun.
+            // The fault was skipped, so it has no start line.
             None => {
                 let step = usize::try_from(number).unwrap_or_default().saturating_sub(1);
                 let kind = self.head.plan.get(step).cloned().unwrap_or_default();
@@ -263,12 +263,12 @@ impl Evidence {
         }
     }
 
-    /// When a part of the run began.
+    /// Returns the start time of a phase of the run.
     pub(crate) fn phase(&self, name: &str) -> Option<Nanos> {
         self.phases.iter().find(|(_, phase)| phase == name).map(|(at, _)| *at)
     }
 
-    /// When the folder of the node at this place was wiped, at this moment or before: the last time.
+    /// Returns the time and the new node id of the latest wipe of the node's directory, up to time `at`.
     pub(crate) fn wiped(&self, node: usize, at: Nanos) -> Option<(Nanos, u64)> {
         let told = self.lives.iter().filter(|(when, of, _)| *of == node && *when <= at);
         let wiped = told.filter_map(|(when, _, life)| match life {
@@ -278,20 +278,20 @@ impl Evidence {
         wiped.max()
     }
 
-    /// The id of the node at this place at a moment.
+    /// Returns the id that the node at this index had at the given time.
     pub(crate) fn id_at(&self, node: usize, at: Nanos) -> u64 {
         let first = u64::try_from(node + 1).unwrap_or_default();
         self.wiped(node, at).map_or(first, |(_, id)| id)
     }
 
-    /// The last moment that anything is known of.
+    /// Returns the time of the last phase change or status sample.
     pub(crate) fn end(&self) -> Nanos {
         let phases = self.phases.iter().map(|(at, _)| *at);
         phases.chain(self.samples.iter().map(|(at, ..)| *at)).max().unwrap_or_default()
     }
 }
 
-/// For people.
+/// Converts nanoseconds to seconds for display.
 pub(crate) fn seconds(at: Nanos) -> f64 {
     at as f64 / 1e9
 }

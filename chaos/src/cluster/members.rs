@@ -1,5 +1,5 @@
-//! Nodes go for ever and others come in their place, as an operator does it: with the server's own commands, each
-//! given to a node by its data folder.
+//! Replaces nodes as an operator would: with the server's own CLI commands, each directed at a node through its data
+//! directory.
 
 use std::process::Stdio;
 use std::time::{Duration, Instant};
@@ -9,34 +9,34 @@ use super::links::End;
 use crate::broken::{Broken, Doing as _};
 use crate::record::Life;
 
-/// How long a command may take, as it is told.
+/// Value of the commands' `--timeout` flag.
 const COMMAND_SECONDS: &str = "20";
-/// And how long it is waited for.
+/// Timeout for the command's process to exit.
 const COMMAND_PATIENCE: Duration = Duration::from_secs(30);
-/// Longest wait until a change is possible: a new node has to listen first, and a way may be cut.
+/// How long a command is retried. A new node has to start listening first, and a link may be blocked.
 const INSISTENCE: Duration = Duration::from_secs(60);
-/// Refusals that say that the same command may succeed later. What was done already is a success.
+/// Error codes that are retryable. A change that was already made counts as a success.
 const FOR_NOW: [&str; 4] = ["(QUORUM_LOST)", "(NODE_UNREACHABLE)", "(NODE_BEHIND)", "(UNKNOWN)"];
 const AGAIN: Duration = Duration::from_millis(100);
 
 impl Cluster {
-    /// The id of the node at a place.
+    /// Returns the id of the node at an index.
     pub(crate) fn id(&self, at: usize) -> u64 {
         self.ids.lock()[at]
     }
 
-    /// Where the node with this id is.
+    /// Returns the index of the node with this id.
     pub(crate) fn place_of(&self, id: u64) -> Option<usize> {
         self.ids.lock().iter().position(|known| *known == id)
     }
 
-    /// Gives a command to the node at a place, such as `cluster remove 2`.
+    /// Runs a CLI command such as `cluster remove 2` against the node at an index.
     pub(crate) async fn command(&self, at: usize, words: &[&str]) -> Result<(), Broken> {
         let folder = self.node(at).await.folder().to_owned();
         let mut command = tokio::process::Command::new(&self.make.binary);
         command.args(words).args(["--timeout", COMMAND_SECONDS, "--data-dir"]).arg(folder);
         command.env_clear().stdin(Stdio::null()).kill_on_drop(true);
-        let doing = format!("serverv2 {}, at node {}", words.join(" "), self.id(at));
+        let doing = format!("serverv2 {}, on node {}", words.join(" "), self.id(at));
         let output = tokio::time::timeout(COMMAND_PATIENCE, command.output()).await;
         let output = output.doing(&doing)?.doing(&doing)?;
         if output.status.success() {
@@ -46,7 +46,7 @@ impl Cluster {
         Err(Broken::new(doing, why))
     }
 
-    /// The same, again and again for as long as it is refused only for now.
+    /// Runs a CLI command, retrying while it fails with a retryable error.
     pub(crate) async fn insist(&self, at: usize, words: &[&str]) -> Result<(), Broken> {
         let began = Instant::now();
         loop {
@@ -60,8 +60,8 @@ impl Cluster {
         }
     }
 
-    /// What does not run at this place any more is gone: the folder is wiped, and a new node starts on it, under an
-    /// id that nobody had. By `by` it is taken in as a learner, and gets its vote. Gives its id.
+    /// Replaces the stopped node at index `at`: wipes its directory and starts a new node under an unused id. The new
+    /// node is added as a learner and then promoted, through the node at index `by`. Returns the new id.
     pub(crate) async fn replace(&self, at: usize, by: usize) -> Result<u64, Broken> {
         let id = {
             let mut ids = self.ids.lock();

@@ -1,4 +1,4 @@
-//! How the cluster is joined: by proxies on loopback, by wires between network namespaces, or as containers.
+//! Network mode of the cluster: proxies on loopback, veth pairs between network namespaces, or containers.
 
 use std::fmt;
 use std::os::unix::process::CommandExt as _;
@@ -11,16 +11,16 @@ use super::host::{path, tool};
 use super::links::wires;
 use crate::broken::Broken;
 
-/// One of these ways.
+/// Network mode of the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Mode {
-    /// Processes on loopback, a TCP proxy for each pair; needs no rights.
+    /// Processes on loopback with a TCP proxy per pair; needs no privileges.
     #[default]
     Proxy,
-    /// A network namespace for each process; faults are packets that are dropped. As root on Linux.
+    /// One network namespace per process, with packet-level faults; needs root on Linux.
     Netns,
-    /// The containers of docker-compose.yml in an engine of its own. As root on Linux, from the project's folder.
+    /// The containers of docker-compose.yml in a private engine; needs root on Linux, run from the project directory.
     Compose,
 }
 
@@ -34,11 +34,12 @@ impl fmt::Display for Mode {
     }
 }
 
-/// Which process has already a network of its own: whoever becomes another program keeps its id.
+/// Environment variable with the pid of the process that has already entered its own network namespace. The pid
+/// survives `exec`.
 const ENTERED: &str = "SERVERV2_CHAOS_ENTERED";
-/// The program's own addresses, and then the program.
+/// Script that brings up the loopback interface and then execs the program.
 const ENTER: &str = "ip link set lo up && exec \"$0\" \"$@\"";
-/// What is called, and Debian's package for it.
+/// Required programs, each with its Debian package.
 const WIRES: &[(&str, &str)] = &[
     ("unshare", "util-linux"),
     ("nsenter", "util-linux"),
@@ -57,8 +58,8 @@ const CONTAINERS: &[(&str, &str)] = &[
 ];
 
 impl Mode {
-    /// Goes where the cluster of this mode can be: into a network namespace of this program's own, by becoming this
-    /// program once more. Then all that is made is gone with the program, and its clients reach the nodes.
+    /// Re-executes this program in a new network namespace, if the mode needs one. Everything created there is then
+    /// removed when the program exits, and its clients can reach the nodes.
     pub(crate) fn enter(self) -> Result<(), Broken> {
         let own = std::process::id().to_string();
         if self == Self::Proxy || std::env::var(ENTERED).is_ok_and(|entered| entered == own) {
@@ -79,7 +80,7 @@ impl Mode {
         Err(Broken::new(doing, failed))
     }
 
-    /// Whether ways can take their time there. Of a network namespace its kernel has to say so.
+    /// Whether links can be delayed in this mode. With network namespaces this depends on the kernel.
     pub(crate) fn can_delay(self) -> bool {
         match self {
             Self::Proxy => true,
@@ -89,11 +90,11 @@ impl Mode {
     }
 }
 
-/// What network namespaces need and this machine or user lacks.
+/// Returns the requirements for network namespaces that this host or user does not meet.
 fn missing(programs: &[(&str, &str)]) -> Vec<String> {
     let mut missing = Vec::new();
     if !rustix::process::geteuid().is_root() {
-        missing.push("network namespaces can be made by root alone".to_owned());
+        missing.push("creating network namespaces requires root".to_owned());
     }
     for (program, package) in programs {
         let is_there = Command::new("sh")
@@ -103,7 +104,7 @@ fn missing(programs: &[(&str, &str)]) -> Vec<String> {
             .status()
             .is_ok_and(|status| status.success());
         if !is_there {
-            missing.push(format!("there is no {program} (Debian's package {package})"));
+            missing.push(format!("{program} is not installed (Debian package {package})"));
         }
     }
     missing

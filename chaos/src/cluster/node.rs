@@ -1,4 +1,4 @@
-//! One server process after another on one data folder, at ports that stay.
+//! A node under test: successive server processes on one data directory, with fixed ports.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -18,12 +18,12 @@ use super::process::{Process, footprint};
 use crate::broken::{Broken, Doing as _};
 use crate::record::log::Log;
 
-/// Where a node in a container serves clients.
+/// Client port of a node inside a container.
 const INSIDE_PORT: u16 = 8102;
-/// Longest wait until a started node is ready; alone it waits for others.
+/// Timeout for a started node to become ready, which includes waiting for its peers.
 const READY_PATIENCE: Duration = Duration::from_secs(60);
 
-/// How a node is started, whichever of its lives it is.
+/// Launch configuration of a node, used for every start.
 pub(crate) struct Place {
     pub(crate) binary: PathBuf,
     pub(crate) host: Host,
@@ -49,13 +49,13 @@ impl Node {
         Self { place, log, disk, clock, life: 0, process: None, readers: Vec::new() }
     }
 
-    /// Where clients reach it.
+    /// Returns the node's client address.
     pub(crate) fn address(&self) -> SocketAddr {
         let port = self.place.host.as_container().map_or(self.place.http.number, |_| INSIDE_PORT);
         SocketAddr::from((self.place.host.address, port))
     }
 
-    /// Its container, if it is in one.
+    /// Returns the node's container, if it has one.
     pub(crate) fn container(&self) -> Option<Container> {
         self.place.host.as_container().cloned()
     }
@@ -64,9 +64,9 @@ impl Node {
         &self.place.folder
     }
 
-    /// Its folder is wiped, and it is started with these settings instead of those of the same names.
+    /// Wipes the node's directory and overrides the given settings for its next start.
     pub(crate) fn is_wiped(&mut self, settings: &[(&str, String)]) -> Result<(), Broken> {
-        empty(&self.place.folder).doing("wipe a node's folder")?;
+        empty(&self.place.folder).doing("wipe a node's data directory")?;
         if let Some(disk) = &self.disk {
             disk.forget(&self.place.folder)?;
         }
@@ -78,12 +78,12 @@ impl Node {
         Ok(())
     }
 
-    /// Which of its lives this is; the first is 1.
+    /// Returns the number of times that the node has been started.
     pub(crate) fn life(&self) -> u32 {
         self.life
     }
 
-    /// Whether it has said this in its present or last life.
+    /// Whether the node's current or latest process has logged this text.
     pub(crate) fn has_said(&self, words: &str) -> bool {
         self.log.says(self.life, words)
     }
@@ -92,10 +92,10 @@ impl Node {
         self.process.as_ref().map(Process::id)
     }
 
-    /// Starts it. It may take a while until it is ready.
+    /// Starts the node without waiting for it to be ready.
     pub(crate) fn launch(&mut self) -> Result<(), Broken> {
         if self.process.is_some() {
-            return Err(Broken::new("start a node", "it is running"));
+            return Err(Broken::new("start a node", "it is already running"));
         }
         let Place { binary, host, http, peers, folder, env } = &self.place;
         let mut command = Command::new(binary);
@@ -122,7 +122,7 @@ impl Node {
         Ok(())
     }
 
-    /// Waits until it says that it is ready.
+    /// Waits until the node logs that it is ready.
     pub(crate) async fn ready(&mut self) -> Result<(), Broken> {
         let doing = format!("wait for node {}", self.place.folder.display());
         let ready = tokio::time::timeout(READY_PATIENCE, self.log.ready(self.life));
@@ -133,15 +133,15 @@ impl Node {
                 Ok(()) => return Ok(()),
                 Err(_) => format!("it is not ready after {READY_PATIENCE:?}"),
             },
-            Some(status) = process.end_within(READY_PATIENCE) => format!("it ended: {status}"),
+            Some(status) = process.end_within(READY_PATIENCE) => format!("it exited: {status}"),
         };
         Err(Broken::new(
             doing,
-            format!("{why}. Its last words:\n{}", self.log.last_words(self.life)),
+            format!("{why}. Its last log lines:\n{}", self.log.last_words(self.life)),
         ))
     }
 
-    /// Ends it at once (SIGKILL), reaps it, and reads the rest of what it wrote. `None`: it was not running.
+    /// Kills the process with SIGKILL, reaps it and drains its output. Returns `None` if it was not running.
     pub(crate) fn kill(&mut self) -> Option<ExitStatus> {
         let mut process = self.process.take()?;
         let status = process.kill().ok();
@@ -149,7 +149,7 @@ impl Node {
         status
     }
 
-    /// Asks it to stop (SIGTERM) and waits for its end; kills it if it does not come.
+    /// Sends SIGTERM and waits for the process to exit. Kills it on timeout.
     pub(crate) async fn terminate(&mut self, patience: Duration) -> Option<ExitStatus> {
         let process = self.process.as_mut()?;
         let asked = process.signal(Signal::TERM).is_ok();
@@ -158,21 +158,21 @@ impl Node {
         status
     }
 
-    /// Waits for an end that it comes to by itself; `None` if it goes on.
+    /// Waits for the process to exit on its own. Returns `None` on timeout.
     pub(crate) async fn dies_within(&mut self, patience: Duration) -> Option<ExitStatus> {
         let status = self.process.as_mut()?.end_within(patience).await?;
         self.bury();
         Some(status)
     }
 
-    /// How it ended, if it did so by itself.
+    /// Returns the exit status if the process has exited on its own.
     pub(crate) fn has_died(&mut self) -> Option<ExitStatus> {
         let status = self.process.as_mut()?.has_ended()?;
         self.bury();
         Some(status)
     }
 
-    /// Stops it in its tracks; true once the kernel says so.
+    /// Pauses the process with SIGSTOP. Returns true once the kernel reports it as stopped.
     pub(crate) async fn pause(&mut self) -> bool {
         let Some(process) = &mut self.process else { return false };
         if process.signal(Signal::STOP).is_err() {
@@ -187,7 +187,7 @@ impl Node {
         false
     }
 
-    /// Lets it go on.
+    /// Resumes the process with SIGCONT.
     pub(crate) fn unpause(&mut self) -> bool {
         self.process.as_mut().is_some_and(|process| process.signal(Signal::CONT).is_ok())
     }
@@ -196,20 +196,20 @@ impl Node {
         self.process.is_some()
     }
 
-    /// Its disk, where it has one that can fail.
+    /// Returns the node's simulated disk, if it has one.
     pub(crate) fn disk(&self) -> Option<&Disk> {
         self.disk.as_ref()
     }
 
-    /// Its clock, where it has one that can be set.
+    /// Returns the node's adjustable clock, if it has one.
     pub(crate) fn clock(&self) -> Option<&Clock> {
         self.clock.as_ref()
     }
 
-    /// Resident memory in KiB and open files.
+    /// Returns the resident memory in KiB and the number of open files.
     pub(crate) fn footprint(&self) -> Option<(u64, u64)> {
         if self.container().is_some() {
-            // Only the engine's namespace knows its process.
+            // The process is only visible in the engine's PID namespace.
             return None;
         }
         footprint(self.pid()?)
@@ -227,7 +227,7 @@ impl Node {
     }
 }
 
-/// What is preloaded by several is a list.
+/// Merges environment variables. Values of a repeated name, such as `LD_PRELOAD`, are joined with colons.
 fn joined(parts: impl Iterator<Item = (&'static str, PathBuf)>) -> BTreeMap<&'static str, PathBuf> {
     let mut env: BTreeMap<_, PathBuf> = BTreeMap::new();
     for (name, value) in parts {

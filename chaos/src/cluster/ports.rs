@@ -1,6 +1,6 @@
-//! Ports that must be known before anybody listens on them, and stay ours over restarts.
+//! Port reservations, for ports that must be known before anything listens on them and must survive restarts.
 //!
-//! Below the kernel's own range for outgoing connections; a lock file keeps other runs away.
+//! The ports are below the kernel's ephemeral range, and a lock file keeps other runs from using them.
 
 use std::fs::{self, File};
 use std::net::TcpListener;
@@ -10,7 +10,7 @@ use crate::broken::{Broken, Doing as _};
 
 const PORTS: Range<u16> = 20_000..30_000;
 
-/// A port of ours for as long as this lives.
+/// A port that is reserved until this is dropped.
 pub(crate) struct Port {
     pub(crate) number: u16,
     _lock: File,
@@ -19,7 +19,7 @@ pub(crate) struct Port {
 impl Port {
     pub(crate) fn take() -> Result<Self, Broken> {
         let folder = std::env::temp_dir().join("serverv2-test-ports");
-        fs::create_dir_all(&folder).doing("make the folder of port locks")?;
+        fs::create_dir_all(&folder).doing("create the port lock directory")?;
         let length = u32::from(PORTS.end - PORTS.start);
         let first = PORTS.start + u16::try_from(std::process::id() % length).unwrap_or_default();
         let found = (first..PORTS.end).chain(PORTS.start..first).find_map(|number| {
@@ -28,7 +28,7 @@ impl Port {
             TcpListener::bind(("127.0.0.1", number)).ok()?;
             Some(Self { number, _lock: lock })
         });
-        found.ok_or_else(|| Broken::new("find a free port", "all are taken"))
+        found.ok_or_else(|| Broken::new("find a free port", "all ports are in use"))
     }
 
     pub(crate) fn address(&self) -> String {

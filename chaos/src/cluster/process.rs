@@ -1,8 +1,8 @@
-//! One child process: exactly its pid is signalled, and it never outlives this program.
+//! A child process that is only signalled by its exact pid and never outlives this program.
 //!
-//! Each child leads a process group of its own, so that Ctrl-C in a terminal reaches this program alone. A
-//! small guard waits for the pipe from this program to close, which the kernel sees to however it ends,
-//! and then kills the child's group.
+//! Each child leads its own process group, so that Ctrl-C in a terminal reaches only this program. A small guard
+//! process waits for a pipe from this program to close, which happens however the program exits, and then kills the
+//! child's group.
 
 use std::fs;
 use std::io;
@@ -15,29 +15,29 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::containers::Container;
 use crate::broken::Broken;
 
-/// Pause between two looks at whether a process has ended.
+/// Interval for polling whether a process has exited.
 const LOOK_AGAIN: Duration = Duration::from_millis(5);
-/// Longest wait for the companion of a container that was killed.
+/// Timeout for the attached `docker` process to exit after its container is killed.
 const COMPANION_PATIENCE: Duration = Duration::from_secs(10);
 const GUARD: &str = "read -r _; kill -s KILL -- \"-$0\"";
 
-/// A started process; killed and reaped when this is dropped.
+/// A running child process. Dropping it kills and reaps the process.
 pub(crate) struct Process {
     child: Child,
-    /// Where the process really is, of which the child is only the companion.
+    /// The container that runs the real process. The child is then only the attached `docker` client.
     container: Option<Container>,
     guard: Child,
     ended: Option<ExitStatus>,
 }
 
-/// A child's standard streams, to be read by somebody.
+/// A child's piped output streams.
 pub(crate) struct Streams {
     pub(crate) out: Option<std::process::ChildStdout>,
     pub(crate) err: Option<std::process::ChildStderr>,
 }
 
 impl Process {
-    /// Starts it. Streams that the command pipes are handed out.
+    /// Spawns the command, and returns the process and any piped streams.
     pub(crate) fn start(mut command: Command) -> io::Result<(Self, Streams)> {
         command.stdin(Stdio::null()).process_group(0);
         let mut child = command.spawn()?;
@@ -60,7 +60,7 @@ impl Process {
         Ok((Self { child, container: None, guard, ended: None }, streams))
     }
 
-    /// The same as the companion of a container: signals go there.
+    /// Associates the process with a container, to which signals are then sent.
     pub(crate) fn within(mut self, container: Option<&Container>) -> Self {
         self.container = container.cloned();
         self
@@ -70,7 +70,7 @@ impl Process {
         self.child.id()
     }
 
-    /// Sends a signal, unless the process has been reaped: its id could be somebody else's by now.
+    /// Sends a signal, unless the process has been reaped and its pid may have been reused.
     pub(crate) fn signal(&mut self, signal: Signal) -> io::Result<()> {
         if self.has_ended().is_some() {
             return Err(io::ErrorKind::NotFound.into());
@@ -84,7 +84,7 @@ impl Process {
         Ok(kill_process(pid, signal)?)
     }
 
-    /// How it ended, if it has.
+    /// Returns the exit status if the process has exited.
     pub(crate) fn has_ended(&mut self) -> Option<ExitStatus> {
         if self.ended.is_none()
             && let Ok(Some(status)) = self.child.try_wait()
@@ -95,7 +95,7 @@ impl Process {
         self.ended
     }
 
-    /// Ends it at once, and reaps it.
+    /// Kills and reaps the process.
     pub(crate) fn kill(&mut self) -> io::Result<ExitStatus> {
         if let Some(status) = self.has_ended() {
             return Ok(status);
@@ -103,7 +103,7 @@ impl Process {
         let Some(container) = &self.container else {
             return self.end();
         };
-        // Whatever holds the container, it is not there any more in a moment.
+        // SIGKILL stops the container shortly, whatever state it is in.
         let ends = container.signal("KILL").is_ok();
         let began = Instant::now();
         while ends && began.elapsed() < COMPANION_PATIENCE {
@@ -117,14 +117,14 @@ impl Process {
 
     fn end(&mut self) -> io::Result<ExitStatus> {
         self.child.kill()?;
-        // The guard must be gone before the id it would kill is free again.
+        // Stop the guard before the pid that it would kill can be reused.
         self.stand_down();
         let status = self.child.wait()?;
         self.ended = Some(status);
         Ok(status)
     }
 
-    /// Waits for its end; `None` if it does not come in time.
+    /// Waits for the process to exit. Returns `None` on timeout.
     pub(crate) async fn end_within(&mut self, patience: Duration) -> Option<ExitStatus> {
         let ended = async {
             loop {
@@ -137,7 +137,7 @@ impl Process {
         tokio::time::timeout(patience, ended).await.ok()
     }
 
-    /// Whether the kernel has really stopped it (SIGSTOP takes effect a moment later).
+    /// Whether the kernel reports the process as stopped. SIGSTOP takes effect asynchronously.
     pub(crate) fn is_stopped(&self) -> bool {
         match &self.container {
             Some(container) => container.is_paused(),
@@ -167,14 +167,14 @@ fn told(container: &Container, signal: Signal) -> Result<(), Broken> {
     }
 }
 
-/// The state letter of a process, as the kernel tells it.
+/// Returns the process's state letter from `/proc`.
 fn state(pid: u32) -> Option<char> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name before it may contain anything.
+    // The process name before it can contain any characters.
     stat.rsplit_once(") ")?.1.chars().next()
 }
 
-/// Resident memory in KiB and number of open files; nothing where there is no such process.
+/// Returns the resident memory in KiB and the number of open files, or `None` if the process does not exist.
 pub(crate) fn footprint(pid: u32) -> Option<(u64, u64)> {
     let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
     let line = status.lines().find(|line| line.starts_with("VmRSS:"))?;
@@ -190,28 +190,28 @@ mod tests {
     fn sleeper() -> Process {
         let mut command = Command::new("/bin/sleep");
         command.arg("600").stdout(Stdio::null()).stderr(Stdio::null());
-        Process::start(command).expect("sleep can be started").0
+        Process::start(command).expect("spawn sleep").0
     }
 
     #[tokio::test]
     async fn a_stopped_process_is_seen_to_be_stopped_and_goes_on() {
         let mut process = sleeper();
-        process.signal(Signal::STOP).expect("it runs");
+        process.signal(Signal::STOP).expect("the process is running");
         let stopped = async {
             while !process.is_stopped() {
                 tokio::time::sleep(LOOK_AGAIN).await;
             }
         };
-        tokio::time::timeout(Duration::from_secs(5), stopped).await.expect("it stops");
-        process.signal(Signal::CONT).expect("it is there");
+        tokio::time::timeout(Duration::from_secs(5), stopped).await.expect("the process stops");
+        process.signal(Signal::CONT).expect("the process exists");
         assert!(process.has_ended().is_none());
     }
 
     #[test]
     fn who_was_reaped_is_never_signalled() {
         let mut process = sleeper();
-        process.kill().expect("it runs");
-        let error = process.signal(Signal::TERM).expect_err("it is gone");
+        process.kill().expect("the process is running");
+        let error = process.signal(Signal::TERM).expect_err("the process was reaped");
         assert_eq!(error.kind(), io::ErrorKind::NotFound);
     }
 

@@ -1,4 +1,4 @@
-//! A real Redis of the run's own: a port of this machine, nothing kept over its death.
+//! A real Redis server for one run, on a local port and without persistence.
 
 use std::fs::File;
 use std::net::SocketAddr;
@@ -15,18 +15,18 @@ use super::ports::Port;
 use super::process::Process;
 use crate::broken::{Broken, Doing as _};
 
-/// Longest wait for an answer.
+/// Timeout for a Redis command.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Longest wait for a start.
+/// Timeout for Redis to start.
 const START_PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_AGAIN: Duration = Duration::from_millis(10);
 const PROGRAM: &str = "redis-server";
-/// Without one it would take nobody from elsewhere.
+/// Without a password, Redis would reject non-local clients.
 pub(crate) const PASSWORD: &str = "letters4AND5digits";
-/// Where it listens in a container.
+/// Port of Redis inside a container.
 const INSIDE_PORT: u16 = 6379;
 
-/// Whether it is installed here.
+/// Whether `redis-server` is installed.
 pub(crate) fn is_installed() -> bool {
     let asked = Command::new(PROGRAM).arg("--version").stdout(Stdio::null()).status();
     asked.is_ok_and(|status| status.success())
@@ -40,7 +40,7 @@ pub(crate) struct Redis {
 }
 
 impl Redis {
-    /// Starts one whose log is in this folder.
+    /// Starts Redis with its log file in the given directory.
     pub(crate) async fn start(folder: &Path, port: Port, host: Host) -> Result<Self, Broken> {
         let log = folder.join("redis.log");
         let mut redis = Self { host, port, log, process: None };
@@ -53,7 +53,7 @@ impl Redis {
         SocketAddr::from((self.host.address, port))
     }
 
-    /// Starts it, empty, and waits until it answers.
+    /// Starts an empty Redis and waits until it responds.
     pub(crate) async fn start_again(&mut self) -> Result<(), Broken> {
         let log = File::options().create(true).append(true).open(&self.log);
         let mut command = Command::new(PROGRAM);
@@ -62,7 +62,7 @@ impl Redis {
             .args([&self.host.address.to_string(), "--requirepass", PASSWORD, "--save", ""])
             .args(["--appendonly", "no", "--maxmemory-policy", "noeviction"]);
         let mut command = self.host.inside(command);
-        command.stdout(log.doing("make the log of Redis")?).stderr(Stdio::null());
+        command.stdout(log.doing("create the Redis log file")?).stderr(Stdio::null());
         let process = Process::start(command).doing("start redis-server")?.0;
         self.process = Some(process.within(self.host.as_container()));
         let answers = async {
@@ -73,12 +73,12 @@ impl Redis {
         tokio::time::timeout(START_PATIENCE, answers).await.doing("wait for Redis")
     }
 
-    /// Ends it at once; false if it did not run.
+    /// Kills Redis. Returns false if it was not running.
     pub(crate) fn kill(&mut self) -> bool {
         self.process.take().is_some_and(|mut process| process.kill().is_ok())
     }
 
-    /// Stops it in its tracks: it accepts connections and never answers.
+    /// Pauses Redis with SIGSTOP. Connections are still accepted, but get no response.
     pub(crate) fn pause(&mut self) -> bool {
         self.process.as_mut().is_some_and(|process| process.signal(Signal::STOP).is_ok())
     }
@@ -87,13 +87,13 @@ impl Redis {
         self.process.as_mut().is_some_and(|process| process.signal(Signal::CONT).is_ok())
     }
 
-    /// What it says to a command, asked from beside the cluster.
+    /// Runs a command directly, bypassing the cluster's links.
     pub(crate) async fn ask<T: FromRedisValue>(&self, command: &Cmd) -> Result<T, Broken> {
         ask(self.address(), command).await
     }
 }
 
-/// What the Redis at this address says to a command.
+/// Runs a command on the Redis at this address.
 pub(crate) async fn ask<T: FromRedisValue>(
     address: SocketAddr,
     command: &Cmd,
@@ -105,6 +105,6 @@ pub(crate) async fn ask<T: FromRedisValue>(
         command.query_async(&mut connection).await
     };
     let answer: redis::RedisResult<T> =
-        tokio::time::timeout(PATIENCE, asking).await.doing("ask Redis")?;
-    answer.doing("ask Redis")
+        tokio::time::timeout(PATIENCE, asking).await.doing("query Redis")?;
+    answer.doing("query Redis")
 }

@@ -1,4 +1,4 @@
-//! Removes what a run has in the folder of temporary files, and control groups, also if this program is killed meanwhile.
+//! Removes a run's temporary files and cgroups if this program is killed.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -7,17 +7,19 @@ use std::process::{Child, Command, Stdio};
 use super::{containers, disk};
 use crate::broken::{Broken, Doing as _};
 
-/// Waits until the pipe from this program closes, gives whoever writes there the time to be killed, and removes it.
+/// Script that waits for the pipe from this program to close, gives the writing processes time to be killed, and then
+/// removes the files.
 const SWEEP: &str = "read -r _; sleep 1; rm -rf -- \"$@\"
 find /sys/fs/cgroup -depth -type d -path \"*/$0*\" -exec rmdir {} +";
 
-/// Whoever sweeps if nobody else can any more. Dropped, what is left has owners.
+/// Guard process that cleans up if this program dies. Dropping it cancels the cleanup, which is then up to each
+/// resource's owner.
 pub(crate) struct Sweeper {
     guard: Child,
 }
 
 impl Sweeper {
-    /// For the nodes' data and the libraries that were compiled for them.
+    /// Starts the guard for the nodes' data and the libraries compiled for them.
     pub(crate) fn of(data: &Path) -> Result<Self, Broken> {
         let guard = Command::new("/bin/sh")
             .args(["-c", SWEEP, &containers::cgroup()])
@@ -27,7 +29,7 @@ impl Sweeper {
             .stderr(Stdio::null())
             .process_group(0)
             .spawn();
-        Ok(Self { guard: guard.doing("start what sweeps")? })
+        Ok(Self { guard: guard.doing("start the cleanup guard")? })
     }
 }
 

@@ -1,8 +1,9 @@
-//! What the nodes say that the log decided: each node writes every effect of an entry, with the entry's index
-//! and term and the request it came from. Several witnesses of one log: they must not differ.
+//! Reconstructs the Raft log's effects from the node logs. Each node logs every effect of an entry with the entry's
+//! index, term and request id. All nodes describe the same Raft log, so they must agree.
 //!
-//! A node's account has seams: where its process died, and where it says itself that it skipped some (a
-//! snapshot, a lag). What no node's account covers is a hole: after it nothing is known but what is said anew.
+//! A node's output is split into contiguous *segments* where its process died, and where it logged that it skipped
+//! effects because of a snapshot or lag. A range that no segment covers is a *gap*. After a gap, only the state that is
+//! logged again is known.
 
 use std::collections::BTreeMap;
 
@@ -12,10 +13,10 @@ use crate::record::Nanos;
 use crate::record::log::Written;
 use crate::record::times;
 
-/// What a node says when the newest rules are in force.
+/// Message of the log line in which a node reports that the feature level was raised.
 const RAISED: &str = "the behaviour level is raised";
 
-/// One effect of an entry, as a node told it.
+/// One effect of an entry, as logged by a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Said {
     pub(crate) term: u64,
@@ -23,7 +24,7 @@ pub(crate) struct Said {
     pub(crate) text: String,
 }
 
-/// What a node told without a seam.
+/// A contiguous range of entries logged by one node.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Account {
     pub(crate) node: usize,
@@ -31,7 +32,7 @@ pub(crate) struct Account {
     pub(crate) entries: BTreeMap<u64, Vec<Said>>,
 }
 
-/// An event of a socket that became a proposal.
+/// A socket event that became a proposal.
 #[derive(Clone, Debug)]
 pub(crate) struct Proposal {
     pub(crate) at: Nanos,
@@ -39,26 +40,26 @@ pub(crate) struct Proposal {
     pub(crate) event: String,
 }
 
-/// All accounts, and what they agree on.
+/// The segments of all nodes, and the log merged from them.
 #[derive(Debug, Default)]
 pub(crate) struct Ledger {
     pub(crate) accounts: Vec<Account>,
-    /// The fullest telling of each entry.
+    /// The longest logged version of each entry.
     pub(crate) agreed: BTreeMap<u64, Vec<Said>>,
-    /// Entries before which something may be missing.
+    /// Indexes of the entries that follow a gap.
     pub(crate) holes: Vec<u64>,
-    /// By the socket's id.
+    /// Proposals by socket id.
     pub(crate) proposals: BTreeMap<String, Vec<Proposal>>,
-    /// Which entry a request is in, if anything followed from it.
+    /// Log index of each request that had effects.
     pub(crate) index_of: BTreeMap<String, u64>,
-    /// When a node was first heard to have applied an entry.
+    /// The earliest time at which any node logged each entry.
     pub(crate) first_told: BTreeMap<u64, Nanos>,
-    /// When a node said that the newest rules are in force: not at once in a new cluster of several.
+    /// When a node first logged that the feature level was raised. In a new multi-node cluster this is not immediate.
     pub(crate) raised: Option<Nanos>,
 }
 
 impl Ledger {
-    /// Reads the logs of all nodes, whose clocks are right or not.
+    /// Parses the logs of all nodes. Their timestamps are used only if `clocks_are_right`.
     pub(crate) fn read(logs: &[Vec<Written>], clocks_are_right: bool) -> Self {
         let mut ledger = Self::default();
         for (node, log) in logs.iter().enumerate() {
@@ -109,7 +110,7 @@ impl Ledger {
         self.close(account);
     }
 
-    /// Whether something that was decided in this time may be missing.
+    /// Whether a gap may hide entries that were applied in this interval.
     pub(crate) fn is_dark(&self, from: Nanos, to: Nanos) -> bool {
         self.holes.iter().any(|hole| {
             let before = self.agreed.range(..hole).next_back().map(|(index, _)| index);
@@ -134,7 +135,8 @@ impl Ledger {
                 }
             }
         }
-        // Whoever dies while he tells of an entry does not tell all of it. If nobody has told more, nothing is known.
+        // A node that dies while logging an entry leaves it truncated. Keep an entry only if some node also logged a
+        // later one.
         let is_whole = |index: &u64| {
             self.accounts.iter().any(|account| {
                 let last = account.entries.last_key_value().map(|(last, _)| last);
@@ -156,7 +158,7 @@ impl Ledger {
         spans.sort_unstable();
         let mut covered = None;
         for (first, last) in spans {
-            // The end of an account is where its node died: what stood behind it may be missing.
+            // A segment ends where its node died, so entries directly after it may be missing.
             if covered.is_some_and(|covered| first > covered) {
                 self.holes.push(first);
             }
@@ -165,15 +167,15 @@ impl Ledger {
     }
 }
 
-/// What is told in one line: an end says what becomes of the private room whose battle it was.
+/// Splits a log message into effects. A battle's end can also contain a change to its private room.
 fn parts(message: &str) -> impl Iterator<Item = &str> {
     let both = message.split_once(", party-changed ").filter(|_| message.starts_with("battle-"));
     let end = both.map_or(message, |(end, _)| end);
-    // The second part begins with its own first word.
+    // Skip only the separator, so that the second effect keeps its first word.
     std::iter::once(end).chain(both.map(|_| &message[end.len() + 2..]))
 }
 
-/// When each line was written: between a container and its reader there is an engine, which takes its time.
+/// Estimates when each line was written. With containers, the engine delays lines on their way to the reader.
 fn written(lines: &[(&Written, Value)]) -> Vec<Nanos> {
     let lives = lines.chunk_by(|(before, _), (after, _)| before.life == after.life);
     let of_life = |life: &[(&Written, Value)]| {
@@ -185,7 +187,7 @@ fn written(lines: &[(&Written, Value)]) -> Vec<Nanos> {
 }
 
 impl Account {
-    /// The first and the last entry it tells of.
+    /// Returns the indexes of the segment's first and last entries.
     pub(crate) fn span(&self) -> Option<(u64, u64)> {
         Some((*self.entries.first_key_value()?.0, *self.entries.last_key_value()?.0))
     }
@@ -195,7 +197,7 @@ impl Account {
 pub(crate) mod tests {
     use super::*;
 
-    /// A line as a node writes it.
+    /// Builds a log line in the format that a node writes.
     pub(crate) fn line(life: u32, index: u64, text: &str) -> Written {
         let span = format!(r#"{{"raft.term":1,"request.id":"r{index}"}}"#);
         let text = format!(

@@ -1,33 +1,33 @@
-//! A second opinion on the log: the rules of queue, rooms and battles, written anew and as plainly as possible,
-//! applied to what the nodes say was decided. It knows nothing of how the server does it.
+//! Independent reference model. It restates the rules for the queue, rooms and battles as simply as possible, and
+//! replays the logged effects against them. It shares no logic with the server.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::ledger::Ledger;
 use super::parties::Parties;
 
-/// Which rule was broken.
+/// A rule of the model.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Rule {
     /// A session has at most one live room.
     OneRoom,
-    /// Only who has a ticket is matched, and with it once.
+    /// Only a session with a ticket is matched, and each ticket only once.
     TicketOnce,
-    /// A room id is never used again.
+    /// A room id is never reused.
     RoomIdOnce,
-    /// A room opens with both its matches, in one entry, of two players.
+    /// A room is opened and both of its players are matched in one entry, and they are different players.
     MatchWhole,
-    /// Inputs of a battle are numbered without gap or repeat.
+    /// A battle's inputs are numbered without gaps or duplicates.
     InputsDense,
-    /// Nothing happens in a battle after its end, and it ends once.
+    /// A battle ends once, and has no inputs after its end.
     EndsOnce,
-    /// A private room has one host, who is in it, and nobody is in two of them.
+    /// A private room has one host, who is a member, and no session is in two private rooms.
     OneHost,
-    /// A line that no rule understands.
+    /// Every logged effect is known to the model.
     Understood,
 }
 
-/// A broken rule and where.
+/// A violation of a rule at a log index.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Breach {
     pub(crate) rule: Rule,
@@ -35,33 +35,33 @@ pub(crate) struct Breach {
     pub(crate) what: String,
 }
 
-/// A room's story.
+/// The history of a room.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Room {
     pub(crate) opened: u64,
-    /// Sessions in their seats, A then B; as they were matched.
+    /// The sessions in seats A and B, in the order in which they were matched.
     pub(crate) seats: Vec<String>,
     pub(crate) players: Vec<String>,
-    /// Number, index, request and text of each input.
+    /// Log index, request id and text of each input, by input number.
     pub(crate) inputs: BTreeMap<u64, (u64, String, String)>,
     pub(crate) ended: Option<u64>,
-    /// How, unless it was aborted.
+    /// The result, unless the battle was aborted.
     pub(crate) result: Option<Outcome>,
-    /// The code of the private room whose battle it is.
+    /// Code of the private room that the battle belongs to, if any.
     pub(crate) party: Option<String>,
-    /// Known from its beginning.
+    /// Whether the room's history is complete, with no gap since it was opened.
     known: bool,
 }
 
-/// How a battle came out.
+/// Result of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The seat of who won: 0 is A.
+    /// The winner's seat: 0 is A.
     Won(usize),
     Drawn,
 }
 
-/// Where a player's choice is.
+/// Location of a player's choice in the Raft log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Choice<'a> {
     pub(crate) room: &'a str,
@@ -69,24 +69,24 @@ pub(crate) struct Choice<'a> {
     pub(crate) index: u64,
 }
 
-/// What came of replaying the log.
+/// State and violations from replaying the log.
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
     pub(crate) breaches: Vec<Breach>,
     pub(crate) rooms: BTreeMap<String, Room>,
-    /// Rooms of each session, in order.
+    /// The rooms of each session, in order.
     pub(crate) matched: BTreeMap<String, Vec<String>>,
     pub(crate) revoked: BTreeSet<String>,
     pub(crate) parties: Parties,
     tickets: BTreeSet<String>,
     /// The live room of each session.
     sitting: BTreeMap<String, String>,
-    /// After a hole, who is not known to have no ticket may have one.
+    /// Index of the latest gap. After it, any session that has not been seen since may have a ticket.
     unsure_since: Option<u64>,
     seen_since: BTreeSet<String>,
-    /// Rooms that this entry has opened.
+    /// Rooms opened by the current entry.
     fresh: Vec<String>,
-    /// The room that was opened by the words before these.
+    /// The room opened by the immediately preceding effect.
     just_opened: Option<String>,
 }
 
@@ -105,13 +105,13 @@ impl Replay {
         replay
     }
 
-    /// Breaches of one rule.
+    /// Returns the violations of one rule.
     pub(crate) fn of_rule(&self, rule: Rule) -> impl Iterator<Item = &Breach> {
         self.breaches.iter().filter(move |breach| breach.rule == rule)
     }
 
-    /// The players' choices by the request that brought them. Deadlines that have passed come with whatever entry is
-    /// next, and are told under its request: they are nobody's choice.
+    /// Returns the players' choices by request id. Excludes expired deadlines, which are logged under the request of
+    /// whichever entry comes next.
     pub(crate) fn choices(&self) -> BTreeMap<&str, Vec<Choice<'_>>> {
         let mut choices: BTreeMap<&str, Vec<Choice<'_>>> = BTreeMap::new();
         for (room, story) in &self.rooms {
@@ -129,7 +129,7 @@ impl Replay {
         self.breaches.push(Breach { rule, index, what: what.into() });
     }
 
-    /// Something may be missing before this entry: tickets and live rooms are not known any more.
+    /// Handles a gap before this entry, after which tickets and live rooms are unknown.
     fn forget(&mut self, index: u64) {
         self.unsure_since = Some(index);
         self.tickets.clear();
@@ -160,7 +160,7 @@ impl Replay {
             }
             ["battle-ended" | "battle-aborted", room, how @ ..] => self.end(index, room, how),
             ["party-changed", code, news @ ..] => {
-                // A private room's battle is opened with the word that something has changed there.
+                // A private room's battle is opened directly before a change to that room is logged.
                 if let Some(room) = just_opened.and_then(|room| self.rooms.get_mut(&room)) {
                     room.party = Some((*code).to_owned());
                 }
@@ -182,13 +182,13 @@ impl Replay {
         let players: Vec<String> =
             players.iter().filter_map(|it| Some(it.split_once('=')?.1.to_owned())).collect();
         if players.first() == players.last() {
-            self.breach(Rule::MatchWhole, index, format!("{room}: a player against himself"));
+            self.breach(Rule::MatchWhole, index, format!("{room}: a player is matched against themselves"));
         }
         self.fresh.push(room.to_owned());
         self.just_opened = Some(room.to_owned());
         let new = Room { opened: index, players, known: true, ..Room::default() };
         if let Some(former) = self.rooms.insert(room.to_owned(), new) {
-            let what = format!("{room} was opened at {} before", former.opened);
+            let what = format!("{room} was already opened at {}", former.opened);
             self.breach(Rule::RoomIdOnce, index, what);
         }
     }
@@ -201,7 +201,7 @@ impl Replay {
         }
         self.seen_since.insert(session.to_owned());
         if let Some(other) = self.sitting.insert(session.to_owned(), room.to_owned()) {
-            self.breach(Rule::OneRoom, index, format!("{session} sits in {other} and {room}"));
+            self.breach(Rule::OneRoom, index, format!("{session} is in both {other} and {room}"));
         }
         self.matched.entry(session.to_owned()).or_default().push(room.to_owned());
         let opened = self.rooms.entry(room.to_owned()).or_default();
@@ -212,18 +212,18 @@ impl Replay {
         });
         opened.seats.push(session.to_owned());
         if !is_next || !is_of_player {
-            let what = format!("{session} was told of {room} in another entry or seat");
+            let what = format!("{session} was matched into {room} in the wrong entry or seat");
             self.breach(Rule::MatchWhole, index, what);
         }
     }
 
-    /// Each room opened in this entry has both its players; those who meet in private are told so there.
+    /// Checks that each room opened by this entry has both its matches. A private room's battle must have none.
     fn whole(&mut self, index: u64) {
         self.just_opened = None;
         for room in std::mem::take(&mut self.fresh) {
             let seats = |opened: &Room| if opened.party.is_some() { 0 } else { 2 };
             if self.rooms.get(&room).is_none_or(|opened| opened.seats.len() != seats(opened)) {
-                self.breach(Rule::MatchWhole, index, format!("{room} has not two players"));
+                self.breach(Rule::MatchWhole, index, format!("{room} does not have two players"));
             }
         }
     }
@@ -250,7 +250,7 @@ impl Replay {
             self.breach(Rule::InputsDense, index, what);
         }
         if let Some(ended) = ended {
-            let what = format!("{room} got #{number} and had ended at {ended}");
+            let what = format!("{room} got #{number} after it ended at {ended}");
             self.breach(Rule::EndsOnce, index, what);
         }
     }
@@ -271,7 +271,7 @@ impl Replay {
             }
         }
         if let Some(before) = before {
-            self.breach(Rule::EndsOnce, index, format!("{room} had ended at {before}"));
+            self.breach(Rule::EndsOnce, index, format!("{room} already ended at {before}"));
         }
     }
 }
@@ -289,7 +289,7 @@ mod tests {
         "match-found bob:1 r seat=B opponent=ann",
     ];
 
-    /// Replays one node's account; lines of one entry stand together.
+    /// Replays one node's log, given as one slice of effects per entry.
     fn replay(entries: &[&[&str]]) -> Vec<Rule> {
         let numbered = (1..).zip(entries);
         let log =
@@ -315,7 +315,7 @@ mod tests {
         assert_eq!(
             replay(&[&["party-changed p", battle]]),
             [Rule::MatchWhole],
-            "it was said before"
+            "the change must follow the opening"
         );
     }
 
@@ -350,6 +350,6 @@ mod tests {
         let ledger = Ledger::read(&[log.into_iter().chain(more).collect()], true);
         let breaches = Replay::of(&ledger).breaches;
         let rules: Vec<_> = breaches.iter().map(|breach| (breach.rule, breach.index)).collect();
-        assert_eq!(rules, [(Rule::InputsDense, 11)], "what is said afterwards counts again");
+        assert_eq!(rules, [(Rule::InputsDense, 11)], "effects after the gap are checked again");
     }
 }

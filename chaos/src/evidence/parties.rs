@@ -1,34 +1,34 @@
-//! Private rooms, by what the nodes say that the log decided: part of the second opinion. The log tells what changes in one,
-//! so a room is known from its first guest on, and its host once he has done something that only a host may do.
+//! The reference model for private rooms. Only changes are logged, so a room is known once its first guest joins, and
+//! its host once they do something that only a host may do.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::model::Rule;
 
-/// A private room's story.
+/// The history of a private room.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Party {
-    /// Who has decided there, one after the other, as far as it was told.
+    /// The successive hosts, as far as they were logged.
     pub(crate) hosts: Vec<String>,
-    /// Whether the last of them still does, for all that is known.
+    /// Whether the last of them is known to still be the host.
     is_host_known: bool,
-    /// Sessions that came in, by player.
+    /// Sessions that joined, by player.
     sessions: BTreeMap<String, String>,
     /// Players who have left.
     gone: BTreeSet<String>,
     is_closed: bool,
 }
 
-/// All private rooms by their codes.
+/// All private rooms, by code.
 #[derive(Debug, Default)]
 pub(crate) struct Parties {
     pub(crate) by_code: BTreeMap<String, Party>,
-    /// Where each session is.
+    /// The room that each session is in.
     inside: BTreeMap<String, String>,
 }
 
 impl Parties {
-    /// Something may be missing before the next entry.
+    /// Handles a gap before the next entry, after which members and hosts are unknown.
     pub(super) fn forget(&mut self) {
         self.inside.clear();
         for party in self.by_code.values_mut() {
@@ -38,12 +38,12 @@ impl Parties {
         }
     }
 
-    /// Applies what was told of a room; gives the rules that it breaks.
+    /// Applies a logged change to a room, and returns the rules that it violates.
     pub(super) fn apply(&mut self, code: &str, news: &[&str]) -> Vec<(Rule, String)> {
         let party = self.by_code.entry(code.to_owned()).or_default();
         let mut broken = Vec::new();
         if party.is_closed {
-            broken.push("it was closed before".to_owned());
+            broken.push("it was already closed".to_owned());
         }
         let mut words = news.iter().copied();
         let value = |word: Option<&str>| {
@@ -58,7 +58,7 @@ impl Parties {
                     party.gone.remove(&player);
                     party.sessions.insert(player, who.to_owned());
                     let former = self.inside.insert(who.to_owned(), code.to_owned());
-                    broken.extend(former.map(|other| format!("{who} came in and is in {other}")));
+                    broken.extend(former.map(|other| format!("{who} joined while in {other}")));
                 }
                 "left" => broken.extend(party.leaves(who, &mut self.inside)),
                 "kicked" => {
@@ -69,7 +69,7 @@ impl Parties {
                 "host" => {
                     broken.extend(party.decides(&value(words.next())));
                     party.is_followed_by(who);
-                    // Whether anybody was asked.
+                    // Skip the `inherited` flag.
                     words.next();
                 }
                 "closed" => {
@@ -78,25 +78,26 @@ impl Parties {
                 }
                 "ready" => drop(words.next()),
                 "to-spectators" | "to-players" | "started" => {}
-                // How its battle ended, which the battle's own end tells, too.
+                // The rest is the battle's result, which its own end effect also has.
                 "fought" => break,
                 _ => return vec![(Rule::Understood, format!("{code}: {word}"))],
             }
         }
         let gone = party.hosts.last().filter(|host| party.gone.contains(*host));
         if let Some(host) = gone.filter(|_| party.is_host_known && !party.is_closed) {
-            broken.push(format!("{host} has left and is still its host"));
+            broken.push(format!("{host} has left but is still the host"));
         }
         broken.into_iter().map(|what| (Rule::OneHost, format!("{code}: {what}"))).collect()
     }
 }
 
 impl Party {
-    /// Somebody does what only the host may do: so that is who he is.
+    /// Records that a player did something that only the host may do. Returns a violation if the host is known to be
+    /// another player.
     fn decides(&mut self, who: &str) -> Option<String> {
         let host = self.hosts.last().filter(|_| self.is_host_known);
         if let Some(host) = host.filter(|host| *host != who) {
-            return Some(format!("{who} decides, and its host is {host}"));
+            return Some(format!("{who} acted as the host, but the host is {host}"));
         }
         self.is_followed_by(who);
         None

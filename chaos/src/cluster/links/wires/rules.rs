@@ -1,4 +1,4 @@
-//! What the bridge drops and counts, as rules of nft. Counters have names, so they outlive the rules.
+//! nftables rules that drop and count packets on the bridge. The counters are named, so they outlive the rules.
 
 use std::collections::BTreeMap;
 
@@ -9,8 +9,8 @@ use crate::cluster::links::{Condition, End, Way};
 
 const TABLE: &str = "bridge ways";
 
-/// The table with a counter for each way, and no rule yet. It sees what goes from one end to another, and nothing
-/// of what this program's own clients send.
+/// Returns the nft script that creates the table, with a counter per link and no rules. The table sees traffic between
+/// endpoints, but not traffic from this program's own clients.
 pub(super) fn table(spaces: &BTreeMap<End, Space>) -> String {
     let ends = || spaces.keys().copied();
     let pairs = ends().flat_map(|from| ends().map(move |to| Way { from, to }));
@@ -21,17 +21,17 @@ pub(super) fn table(spaces: &BTreeMap<End, Space>) -> String {
     format!("table {TABLE} {{\n{}\n{chain}\n}}\n", counters.join("\n"))
 }
 
-/// No table any more.
+/// Returns the nft script that deletes the table.
 pub(super) fn no_table() -> String {
     format!("delete table {TABLE}\n")
 }
 
-/// The name of a way's counter.
+/// Returns the name of a link's counter.
 pub(super) fn counter(way: Way) -> String {
     format!("way-{}-{}", number(way.from), number(way.to))
 }
 
-/// All rules for these conditions, in the place of those that there were: in one step.
+/// Returns the nft script that atomically replaces all rules with those for the given conditions.
 pub(super) fn of(conditions: &BTreeMap<Way, Condition>, spaces: &BTreeMap<End, Space>) -> String {
     let address = |end: End| spaces.get(&end).map(|space| space.address.to_string());
     rules(conditions, address)
@@ -47,7 +47,7 @@ fn rules(conditions: &BTreeMap<Way, Condition>, address: impl Fn(End) -> Option<
         } else if condition.loss_percent > 0 {
             format!("numgen random mod 100 < {} {counted} drop", condition.loss_percent)
         } else if condition.is_late() {
-            // Held behind the bridge.
+            // Only count the packets: they are delayed after the bridge.
             counted
         } else {
             continue;
@@ -57,7 +57,7 @@ fn rules(conditions: &BTreeMap<Way, Condition>, address: impl Fn(End) -> Option<
     rules
 }
 
-/// Packets by the names of counters, out of what nft lists.
+/// Parses nft's JSON listing into packet counts by counter name.
 pub(super) fn counted(listed: &str) -> serde_json::Result<BTreeMap<String, u64>> {
     let listed: Value = serde_json::from_str(listed)?;
     let all = listed["nftables"].as_array().into_iter().flatten();
@@ -98,7 +98,7 @@ mod tests {
     fn counters_are_read_by_their_names() {
         let listed = r#"{"nftables": [{"metainfo": {"version": "1.0.6"}}, {"counter": {"family": "bridge",
             "name": "way-1-2", "table": "ways", "handle": 2, "packets": 7, "bytes": 400}}]}"#;
-        let counted = counted(listed).expect("it is JSON");
+        let counted = counted(listed).expect("valid JSON");
         assert_eq!(counted.into_iter().collect::<Vec<_>>(), [("way-1-2".to_owned(), 7)]);
     }
 }

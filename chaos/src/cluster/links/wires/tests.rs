@@ -1,5 +1,5 @@
-//! What the kernel really does to packets. Each test needs root and a network namespace that nobody else uses:
-//! `make netns-test` gives it one.
+//! Tests of link faults against the real kernel. Each test needs root and a private network namespace, which `make
+//! netns-test` provides.
 
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
@@ -15,7 +15,7 @@ const B: End = End::Node(1);
 const WAY: Way = Way { from: A, to: B };
 const PORT: u16 = 7_000;
 const SOON: Duration = Duration::from_secs(5);
-/// Says back what it is told; and the other side, which tells it lines of its standard input.
+/// Python echo server, and a client that sends it the data from its stdin.
 const ECHO: &str = "import socket, sys
 s = socket.create_server((sys.argv[1], int(sys.argv[2])))
 while True:
@@ -31,7 +31,7 @@ while True:
     while n < len(d): n += len(s.recv(65536))
     sys.stdout.write('.'); sys.stdout.flush()";
 
-/// Two ends, of which the second says back what the first one tells it.
+/// Two endpoints: a client on the first and an echo server on the second.
 struct Pair {
     wires: Wires,
     teller: std::process::Child,
@@ -48,10 +48,10 @@ impl Pair {
             command
         };
         let (echo, _) = Process::start(wires.host(B).inside(python(ECHO))).expect("python");
-        // This program's own way there is not one of those that are hindered.
+        // This program's own connection is not subject to link faults.
         let began = Instant::now();
         while TcpStream::connect((address.as_str(), PORT)).is_err() {
-            assert!(began.elapsed() < SOON, "it listens soon");
+            assert!(began.elapsed() < SOON, "the echo server listens in time");
             std::thread::sleep(Duration::from_millis(10));
         }
         let mut teller = wires.host(A).inside(python(TELL));
@@ -61,12 +61,12 @@ impl Pair {
         pair
     }
 
-    /// How long it takes until so many bytes have come back.
+    /// Sends the given number of bytes and returns the time until they are echoed.
     fn tell(&mut self, bytes: usize) -> Duration {
         let began = Instant::now();
-        let stdin = self.teller.stdin.as_mut().expect("it is piped");
+        let stdin = self.teller.stdin.as_mut().expect("stdin is piped");
         stdin.write_all(&vec![b'x'; bytes]).expect("told");
-        let stdout = self.teller.stdout.as_mut().expect("it is piped");
+        let stdout = self.teller.stdout.as_mut().expect("stdout is piped");
         stdout.read_exact(&mut [0]).expect("heard");
         began.elapsed()
     }
@@ -94,10 +94,10 @@ async fn a_cut_direction_drops_packets_and_they_come_once_it_is_healed() {
                     .expect("flushed");
                 hindered
             });
-            let mut stdin = pair.teller.stdin.as_ref().expect("it is piped");
+            let mut stdin = pair.teller.stdin.as_ref().expect("stdin is piped");
             let began = Instant::now();
             stdin.write_all(b"x").expect("told");
-            let stdout = pair.teller.stdout.as_mut().expect("it is piped");
+            let stdout = pair.teller.stdout.as_mut().expect("stdout is piped");
             stdout.read_exact(&mut [0]).expect("heard");
             assert!(told.join().expect("joined") > 0, "dropped packets are counted: {way:?}");
             began.elapsed()
@@ -105,7 +105,7 @@ async fn a_cut_direction_drops_packets_and_they_come_once_it_is_healed() {
         assert!(healed >= Duration::from_millis(700), "{way:?}: {healed:?}");
         pair.wires.heal(&[way]);
     }
-    pair.wires.heal_all().expect("every change was made");
+    pair.wires.heal_all().expect("all link changes succeeded");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -124,9 +124,9 @@ async fn a_late_direction_takes_its_time_and_a_narrow_one_carries_so_much() {
     let took = pair.tell(16_000);
     assert!(took >= Duration::from_millis(1_500), "{took:?}");
     pair.wires.heal(&[WAY]);
-    assert!(pair.wires.hindered(&[WAY]) > before, "what waits is counted, also afterwards");
+    assert!(pair.wires.hindered(&[WAY]) > before, "throttled packets stay counted after healing");
     assert!(pair.tell(1) < Duration::from_secs(1));
-    pair.wires.heal_all().expect("every change was made");
+    pair.wires.heal_all().expect("all link changes succeeded");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,9 +138,9 @@ async fn a_lossy_direction_loses_its_share_and_the_rest_arrives() {
         pair.tell(1);
     }
     let lost = pair.wires.hindered(&[WAY]);
-    // Each of 60 bytes is a packet, and so is each answer's receipt.
+    // Each of the 60 bytes is a packet, and so is the TCP ack of each echo.
     assert!((4..=60).contains(&lost), "{lost} packets were lost");
-    pair.wires.heal_all().expect("every change was made");
+    pair.wires.heal_all().expect("all link changes succeeded");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -149,8 +149,8 @@ async fn the_host_of_a_dead_process_refuses_at_once() {
     let wires = Wires::between(&[(A, PORT), (B, PORT)]).expect("wires");
     let began = Instant::now();
     let refused = TcpStream::connect_timeout(&(wires.host(B).address, PORT).into(), SOON);
-    let error = refused.expect_err("nobody listens");
+    let error = refused.expect_err("nothing listens");
     assert_eq!(error.kind(), std::io::ErrorKind::ConnectionRefused);
     assert!(began.elapsed() < Duration::from_secs(1));
-    drop(TcpListener::bind((wires.host(A).address, 0)).expect_err("that address is elsewhere"));
+    drop(TcpListener::bind((wires.host(A).address, 0)).expect_err("that address is in another namespace"));
 }
