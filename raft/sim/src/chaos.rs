@@ -1,4 +1,4 @@
-//! What goes wrong in a run, drawn from its seed before it begins.
+//! The fault schedule of a run, generated from its seed before the run starts.
 
 use std::fmt;
 use std::ops::Range;
@@ -7,32 +7,32 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use serverv2_raft_simulated::simulation::Crash;
 
-/// Quiet at the beginning, so that the cluster can form; milliseconds.
+/// Initial period without faults, so that the cluster can form, in milliseconds.
 pub(crate) const CALM_MS: u64 = 1_500;
-/// From then on nothing goes wrong any more; milliseconds.
+/// Time after which no faults occur, in milliseconds.
 pub(crate) const HEALED_MS: u64 = 11_000;
 
-/// From one fault to the next, milliseconds. A fault outlasts that often: they overlap.
+/// Interval between faults, in milliseconds. Faults often last longer, so they overlap.
 const PAUSE_MS: Range<u64> = 100..1_400;
 const CUT_MS: Range<u64> = 100..2_500;
 const HELD_MS: Range<u64> = 50..1_200;
 const DOWN_MS: Range<u64> = 50..2_500;
 const SLOW_MS: Range<u64> = 500..3_000;
-/// A slow disk's sync, milliseconds.
+/// Sync duration of a slow disk, in milliseconds.
 const SLOW_SYNC_MS: Range<u64> = 30..250;
-/// How long a machine waits for a vote of its node, milliseconds, and how long its disk syncs meanwhile.
+/// How long a power cut stays armed to trigger on a node's vote, and the node's sync duration meanwhile, in
+/// milliseconds.
 const ARMED_MS: Range<u64> = 1_000..4_000;
 const ARMED_SYNC_MS: u64 = 250;
-/// The longest way of a message, milliseconds.
+/// Maximum one-way message latency, in milliseconds.
 const LATENCY_MS: Range<u64> = 1..60;
 
-/// One change of the world.
+/// An event that injects or heals a fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Change {
     Crash(u64, Crash),
     Start(u64),
-    /// When the node votes next, its machine loses power before the vote is synced, and is down for so many
-    /// milliseconds.
+    /// On the node's next vote, its host loses power before the vote is synced and stays down for `down_ms`.
     Arm {
         node: u64,
         down_ms: u64,
@@ -48,7 +48,7 @@ pub(crate) enum Change {
     },
     Hold(u64, u64),
     Release(u64, u64),
-    /// A node's disk takes so long to sync.
+    /// Sets a node's maximum sync duration, in milliseconds.
     Slow(u64, u64),
     Quick(u64),
     Latency(u64),
@@ -58,22 +58,22 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Crash(node, Crash::Kill) => write!(f, "kill n{node}"),
-            Self::Crash(node, Crash::PowerCut) => write!(f, "cut the power of n{node}"),
+            Self::Crash(node, Crash::PowerCut) => write!(f, "power off n{node}"),
             Self::Start(node) => write!(f, "start n{node}"),
-            Self::Arm { node, .. } => write!(f, "cut the power of n{node} when it votes"),
-            Self::Disarm(node) => write!(f, "cut the power of n{node} no more when it votes"),
-            Self::Cut { from, to } => write!(f, "cut n{from} → n{to}"),
-            Self::Mend { from, to } => write!(f, "mend n{from} → n{to}"),
+            Self::Arm { node, .. } => write!(f, "arm a power cut on the next vote of n{node}"),
+            Self::Disarm(node) => write!(f, "disarm the power cut of n{node}"),
+            Self::Cut { from, to } => write!(f, "partition n{from} → n{to}"),
+            Self::Mend { from, to } => write!(f, "heal n{from} → n{to}"),
             Self::Hold(a, b) => write!(f, "hold n{a} – n{b}"),
             Self::Release(a, b) => write!(f, "release n{a} – n{b}"),
             Self::Slow(node, ms) => write!(f, "n{node} syncs in up to {ms} ms"),
-            Self::Quick(node) => write!(f, "n{node} syncs quickly"),
+            Self::Quick(node) => write!(f, "n{node} syncs at normal speed"),
             Self::Latency(ms) => write!(f, "messages take up to {ms} ms"),
         }
     }
 }
 
-/// All changes of a run, in the order of their times in milliseconds.
+/// Returns all fault events of a run with their times in milliseconds, in time order.
 pub(crate) fn plan(rng: &mut StdRng, nodes: u64) -> Vec<(u64, Change)> {
     let mut plan = Vec::new();
     let mut at = CALM_MS;

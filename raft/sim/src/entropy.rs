@@ -1,8 +1,8 @@
-//! Processes without chance: each seed runs in a process of its own, in which the kernel's random numbers follow
-//! from the seed (`entropy.c`, preloaded).
+//! Deterministic randomness. Each seed runs in its own process, in which a preloaded library (`entropy.c`) replaces the
+//! kernel's random numbers with ones derived from the seed.
 //!
-//! So hash maps, the runtime's choices between branches that are ready together, election timeouts, nonces and
-//! seeds of proposals are the same in each run of a seed, without a word about it in the code that draws them.
+//! Hash map order, the runtime's choice between ready branches, election timeouts, nonces and proposal seeds are
+//! therefore the same in every run of a seed, without changes to the code that uses them.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -10,10 +10,10 @@ use std::{env, fs, io};
 
 const SOURCE: &str = include_str!("entropy.c");
 
-/// Compiles the library beside this program, and says where it is.
+/// Compiles the library next to this executable and returns its path.
 pub(crate) fn library() -> io::Result<PathBuf> {
     let library = env::current_exe()?.with_file_name("sim-entropy.so");
-    // Another process may be using the one that is there, or making it, too.
+    // Build under a temporary name, because another process may be using or building the library.
     let made = library.with_extension(format!("{}.so", std::process::id()));
     let source = made.with_extension("c");
     fs::write(&source, SOURCE)?;
@@ -22,13 +22,13 @@ pub(crate) fn library() -> io::Result<PathBuf> {
     let status = compiler.status();
     fs::remove_file(&source)?;
     if !status?.success() {
-        return Err(io::Error::other("cc can't compile entropy.c"));
+        return Err(io::Error::other("cc failed to compile entropy.c"));
     }
     fs::rename(made, &library)?;
     Ok(library)
 }
 
-/// This program again, for one seed.
+/// Returns a command that runs this executable for one seed.
 pub(crate) fn process(library: &Path, seed: u64) -> io::Result<Command> {
     let mut command = Command::new(env::current_exe()?);
     command.env("LD_PRELOAD", library).env("ENTROPY", seed.to_string());
@@ -36,7 +36,7 @@ pub(crate) fn process(library: &Path, seed: u64) -> io::Result<Command> {
     Ok(command)
 }
 
-/// Whether this process is one of them.
+/// Returns whether this process runs with seeded entropy.
 pub(crate) fn is_without_chance() -> bool {
     env::var_os("ENTROPY").is_some()
 }

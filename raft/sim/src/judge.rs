@@ -1,17 +1,17 @@
-//! What must hold, whatever went wrong. It sees each entry that any node applies, each answer that a player
-//! got, and each node's vote; the first violation ends the run.
+//! Checks the invariants that must hold under any faults. The checker observes every entry that any node applies, every
+//! reply that a player receives, and every node's vote. The first violation ends the run.
 //!
-//! | Violation | Found by |
+//! | Violation | Detected by |
 //! |---|---|
-//! | two nodes apply different entries at one index | each node's entry against the first one's |
-//! | equal entries lead to different states | digests of state and records at every eighth index, and at the end |
-//! | an acknowledged command is lost, or its answer is another one | answers against the log |
-//! | a command is done twice | effects and replies by the client's id of the request; inputs by their text |
-//! | a battle's inputs have a gap | numbers of the appended inputs, room by room |
-//! | a session is in two live rooms | all live rooms after each entry |
-//! | a node goes back behind its vote | what it says is its vote, over all its lives, and what its disk has after each |
-//! | a leader appends below a later one | (term, leader) along the log |
-//! | a token counts after its revocation was acknowledged | linearizable reads on any node |
+//! | two nodes apply different entries at one index | comparing each node's entry with the first one applied |
+//! | equal entries lead to different states | digests of the state and records at every eighth index and at the end |
+//! | an acknowledged command is lost or has a different reply | comparing replies with the Raft log |
+//! | a command is applied twice | effects and replies by client-chosen request id; inputs by their text |
+//! | a battle's inputs have a gap | the numbers of appended inputs, per room |
+//! | a session is in two live rooms | scanning all live rooms after each entry |
+//! | a node's vote goes backwards | the votes it reports across restarts, and the vote on its disk after each crash |
+//! | an earlier leader's entry follows a later leader's | (term, leader) along the Raft log |
+//! | a token is valid after its revocation was acknowledged | linearizable reads on any node |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher as _};
@@ -25,18 +25,18 @@ use serverv2_raft_simulated::{Answer, SavedVote};
 
 use crate::trace::{note, note_change};
 
-/// From one digest of the state to the next, entries. It is made of all of the state, and states that differ once do so
-/// until the end.
+/// Number of entries between state digests. A digest covers the whole state, and states that have diverged stay
+/// different, so sampling is enough.
 const STATE_EVERY: u64 = 8;
 
-/// What is known of the log and of what was promised.
+/// Tracks the Raft log and the acknowledged replies, and checks invariants against them.
 #[derive(Default)]
 pub(crate) struct Judge {
     log: BTreeMap<u64, Fact>,
     keys: BTreeMap<ScopedKey, Vec<Given>>,
     texts: BTreeMap<String, (RoomId, u32)>,
     numbers: BTreeMap<RoomId, u32>,
-    /// Index of the last entry that closed the session.
+    /// Index of the last entry that closed each session.
     closed: BTreeMap<SessionKey, u64>,
     votes: BTreeMap<NodeId, SavedVote>,
     acked: Vec<(ScopedKey, Answer)>,
@@ -48,12 +48,12 @@ struct Fact {
     term: u64,
     leader: NodeId,
     bytes: u64,
-    /// At some indexes.
+    /// The state digest; only set at some indexes.
     state: Option<Digest>,
     by: NodeId,
 }
 
-/// An answer in the log.
+/// A reply produced by an entry in the Raft log.
 struct Given {
     index: u64,
     outcome: Result<Reply, Rejection>,
@@ -61,56 +61,56 @@ struct Given {
 }
 
 impl Judge {
-    /// The first violation.
+    /// Returns the first violation.
     pub(crate) fn violation(&self) -> Option<&str> {
         self.violation.as_deref()
     }
 
-    /// States a violation.
+    /// Reports a violation.
     pub(crate) fn violated(&mut self, what: String) {
         note_change!("VIOLATION: {what}");
         self.violation.get_or_insert(what);
     }
 
-    /// The highest index that any node has applied.
+    /// Returns the highest index that any node has applied.
     pub(crate) fn last_index(&self) -> u64 {
         self.log.last_key_value().map_or(0, |(index, _)| *index)
     }
 
-    /// Entries, answers that players got, battle inputs, rooms.
+    /// Returns the numbers of entries, acknowledged replies, battle inputs and rooms.
     pub(crate) fn figures(&self) -> [usize; 4] {
         [self.log.len(), self.acked.len(), self.texts.len(), self.numbers.len()]
     }
 
-    /// A node has applied an entry.
+    /// Checks an entry that a node has applied.
     pub(crate) fn applied(&mut self, seen: &Seen<'_>) {
         let (index, node) = (seen.index, seen.node);
         let state = index.is_multiple_of(STATE_EVERY).then(|| seen.machine.digest(seen.records));
         let bytes = seen.entry.map_or(0, fingerprint);
         note!("{node} applies {index} of {}.{}", seen.term, seen.leader);
         if let Some(state) = state {
-            note!("{node} is at {state}");
+            note!("{node} has state digest {state}");
         }
         if let Some(fact) = self.log.get(&index) {
             let by = fact.by;
             if (fact.term, fact.leader, fact.bytes) != (seen.term, seen.leader, bytes) {
                 let (term, leader) = (fact.term, fact.leader);
                 self.violated(format!(
-                    "{node} applies another entry at {index} ({}.{}) than {by} ({term}.{leader})",
+                    "{node} applied a different entry at {index} ({}.{}) from {by} ({term}.{leader})",
                     seen.term, seen.leader
                 ));
             } else if fact.state != state {
-                self.violated(format!("{node} and {by} are in different states at {index}"));
+                self.violated(format!("{node} and {by} have different states at {index}"));
             }
             return;
         }
         if let Some((last, fact)) = self.log.last_key_value() {
             let (last, newest) = (*last, (fact.term, fact.leader));
             if index != last + 1 {
-                self.violated(format!("{node} applies {index}, and {last} was the last one"));
+                self.violated(format!("{node} applied {index}, but the last index was {last}"));
             }
             if (seen.term, seen.leader) < newest {
-                self.violated(format!("entry {index} is of a leader before that of {last}"));
+                self.violated(format!("entry {index} is from an earlier leader than entry {last}"));
             }
         }
         let fact = Fact { term: seen.term, leader: seen.leader, bytes, state, by: node };
@@ -132,12 +132,12 @@ impl Judge {
                     *last = input.number;
                     if input.number != expected {
                         let number = input.number;
-                        self.violated(format!("{room} got input {number} and not {expected}"));
+                        self.violated(format!("{room} got input {number} instead of {expected}"));
                     }
                     if let Input::Select(_, text) = &input.input {
                         let place = (*room, input.number);
                         if let Some(before) = self.texts.insert(text.to_string(), place) {
-                            self.violated(format!("{text} is in {before:?} and in {place:?}"));
+                            self.violated(format!("{text} was appended twice: at {before:?} and at {place:?}"));
                         }
                     }
                 }
@@ -154,7 +154,7 @@ impl Judge {
         };
         let given = self.keys.entry(key.clone()).or_default();
         let first = given.iter().find(|given| given.outcome.is_ok());
-        // A join that was undone with its connection is done again.
+        // A join that was undone by a disconnect may be applied again.
         let undone = |first: &Given| {
             let closed = first.join_of.as_ref().and_then(|session| self.closed.get(session));
             closed.is_some_and(|closed| *closed >= first.index)
@@ -162,7 +162,7 @@ impl Judge {
         let mut twice = None;
         if let Some(first) = first.filter(|first| !undone(first)) {
             let same = first.outcome == applied.outcome && applied.effects.is_empty();
-            // Refused before it was looked at.
+            // Rejected before deduplication by client key.
             let refused = matches!(
                 applied.outcome,
                 Err(Rejection::StaleRequest
@@ -172,7 +172,7 @@ impl Judge {
             );
             if !same && !refused {
                 twice = Some(format!(
-                    "{} was done at {} and again at {index}: {applied}",
+                    "{} was applied at {} and again at {index}: {applied}",
                     proposal.command, first.index
                 ));
             }
@@ -189,12 +189,12 @@ impl Judge {
             let seats = room.seats.iter().filter(|seat| !seat.gone);
             let twice = seats.filter(|seat| !seated.insert(seat.session)).count();
             if twice > 0 {
-                self.violated(format!("a session of {} is in another live room, too", room.id));
+                self.violated(format!("a session of {} is also in another live room", room.id));
             }
         }
     }
 
-    /// A player was answered.
+    /// Checks a reply that a player has received.
     pub(crate) fn acknowledged(&mut self, key: &ScopedKey, answer: &Answer) {
         self.acked.push((key.clone(), answer.clone()));
         if let Err(why) = self.check(key, answer) {
@@ -208,45 +208,45 @@ impl Judge {
         if answer.index > self.last_index() || !given.iter().any(stands) {
             let Answer { index, outcome } = answer;
             return Err(format!(
-                "{key:?} was answered {outcome:?} at {index}; the log says no such thing"
+                "{key:?} got the reply {outcome:?} at {index}, which is not in the Raft log"
             ));
         }
         Ok(())
     }
 
-    /// A node says what its vote is.
+    /// Checks the vote that a node reports.
     pub(crate) fn votes(&mut self, node: NodeId, vote: SavedVote) {
         match self.votes.insert(node, vote) {
             Some(before) if before > vote => {
-                self.violated(format!("{node} goes back from vote {before:?} to {vote:?}"));
+                self.violated(format!("the vote of {node} went back from {before:?} to {vote:?}"));
             }
             Some(before) if before == vote => {}
             _ => note!("{node} votes {}.{}", vote.term, vote.node),
         }
     }
 
-    /// A node has ended, and this vote is on its disk.
+    /// Checks the vote on the disk of a node that has stopped.
     pub(crate) fn kept(&mut self, node: NodeId, vote: Option<SavedVote>) {
         let told = self.votes.get(&node).copied();
         if told > vote {
             self.violated(format!(
-                "{node} said that its vote is {told:?}, and its disk has {vote:?}"
+                "{node} reported vote {told:?}, but its disk has {vote:?}"
             ));
         }
     }
 
-    /// All nodes have applied the log up to this index: they must be in one state, and everything that was
-    /// acknowledged must be in the log.
+    /// Runs the final checks once all nodes have applied the Raft log up to this index: their states must be equal, and
+    /// every acknowledged reply must be in the log.
     pub(crate) fn conclude(&mut self, index: u64, states: &BTreeSet<Digest>) {
         if states.len() != 1 {
-            self.violated(format!("the nodes are in different states at the end, {index}"));
+            self.violated(format!("the nodes have different states at the final index {index}"));
         }
         let late = self.acked.iter().find(|(_, answer)| answer.index > index);
-        let lost = late.map(|(key, answer)| format!("{key:?} was answered at {}", answer.index));
+        let lost = late.map(|(key, answer)| format!("{key:?} was acknowledged at {}", answer.index));
         let lost = lost
             .or_else(|| self.acked.iter().find_map(|(key, answer)| self.check(key, answer).err()));
         if let Some(lost) = lost {
-            self.violated(format!("the log ends at {index}, and {lost}"));
+            self.violated(format!("the Raft log ends at {index}, but {lost}"));
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Log lines of the nodes, for who reads a run. They are no part of the trace and draw no chance: a run that is
-//! read is the run that it was.
+//! Prints the nodes' log lines for debugging a run. They are not part of the trace and use no randomness, so enabling
+//! them does not change the run.
 
 use std::fmt::{self, Write as _};
 
@@ -9,9 +9,9 @@ use tracing::{Event, Level, Metadata, Subscriber};
 
 use crate::trace;
 
-/// Writes log lines of the server's crates to standard error from here on, down to those for debugging.
+/// Starts writing the server crates' log lines to standard error, down to debug level.
 pub(crate) fn show() {
-    // There is no other in this process.
+    // Cannot fail: this process has no other subscriber.
     let _ = tracing::subscriber::set_global_default(Lines);
 }
 
@@ -25,7 +25,7 @@ impl Visit for Text {
             "message" => write!(self.0, " {value:?}"),
             name => write!(self.0, " {name}={value:?}"),
         };
-        // A text takes everything.
+        // Writing to a `String` cannot fail.
         let _ = written;
     }
 }

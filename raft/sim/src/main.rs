@@ -1,20 +1,22 @@
-//! Whole clusters in one thread, with chaos, played again by their seed.
+//! Deterministic simulation of whole clusters on one thread, with fault injection. Each run is reproducible from its
+//! seed.
 //!
-//! A run has three or five nodes: the code that runs in earnest (the sources of `serverv2-raft` down to its
-//! messages, `serverv2-machine`), on simulated disks, networks and clocks (turmoil). Players use them while nodes
-//! are killed, lose power and what they had not synced, are cut off in one or both directions, and get messages
-//! late. A judge sees every entry that any node applies and every answer that a player gets.
+//! A run has three or five nodes. They run the production code (the sources of `serverv2-raft` down to its messages,
+//! and `serverv2-machine`) on simulated disks, networks and clocks (turmoil). Simulated players use the cluster while
+//! nodes are killed, lose power and unsynced data, are partitioned in one or both directions, and receive delayed
+//! messages. A checker observes every entry that any node applies and every reply that a player receives.
 //!
-//! Equal seeds give equal runs, down to the bytes between nodes: each line of output has the digest of its run.
+//! Equal seeds give equal runs, down to the bytes sent between nodes. Each output line includes the digest of its run.
 //!
 //! ```console
 //! $ make sim                     # seeds 1 to 100
-//! $ make sim SEEDS=500..600      # these, without the last
-//! $ make sim SEEDS=1000 FOR=1h   # from 1 on, for an hour
-//! $ make sim SEED=20             # one, with what went wrong in it; with SHOW=1 everything
+//! $ make sim SEEDS=500..600      # seeds 500 to 599
+//! $ make sim SEEDS=1000 FOR=1h   # from seed 1 on, for an hour
+//! $ make sim SEED=20             # one seed, with its faults; SHOW=1 prints everything
 //! ```
 //!
-//! Exit code 1 where something was violated, with the command that shows it again; 2 where nothing could be run.
+//! Exits with 1 if an invariant was violated, after printing the command that reproduces it, and with 2 if the
+//! simulation could not run.
 
 mod chaos;
 mod entropy;
@@ -38,48 +40,48 @@ use serverv2_raft_simulated::simulation::Planted;
 
 use crate::trace::Shown;
 
-/// The exit code where nothing could be run.
+/// Exit code if the simulation could not run.
 const FAILED: u8 = 2;
 
-/// Runs clusters with chaos, each by its seed.
+/// Simulate clusters with fault injection, one run per seed.
 #[derive(Clone, Parser)]
 #[command(name = "sim")]
 struct Arguments {
-    /// A..B are all seeds from A on, without B; a number is how many from 1 on.
+    /// Seeds to run: A..B (excluding B), or a number N for seeds 1 to N.
     #[arg(long, value_name = "A..B", default_value = "100", value_parser = range)]
     seeds: Range<u64>,
-    /// One seed alone, with a line for each fault in it.
+    /// Run a single seed and print each injected fault.
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Takes seed after seed from the first one on, until so much time has passed: 90s, 10m, 1h.
+    /// Run consecutive seeds, starting at the first, for this long: 90s, 10m, 1h.
     #[arg(long = "for", value_name = "TIME", value_parser = time)]
     time: Option<Duration>,
-    /// How many run at once; else as many as there are processors.
+    /// Number of parallel runs; defaults to the number of CPUs.
     #[arg(long)]
     jobs: Option<usize>,
-    /// A defect that must be found: the run fails if it is not.
+    /// Inject a known defect; the run fails unless it is detected.
     #[arg(long)]
     planted: Option<Defect>,
-    /// Writes everything that happens to standard error.
+    /// Write the full trace to standard error.
     #[arg(long)]
     show: bool,
-    /// This very process is the run of `--seed`.
+    /// Run `--seed` in this process instead of spawning one.
     #[arg(long, hide = true)]
     here: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Defect {
-    /// Entries count as durable before they are.
+    /// Treat entries as durable before they are synced.
     AppendUnsynced,
-    /// Votes count as durable before they are.
+    /// Treat votes as durable before they are synced.
     VoteUnsynced,
-    /// Requests that come again are new ones.
+    /// Treat retried requests as new ones.
     RepeatedAsNew,
 }
 
 impl Defect {
-    /// That of the disks, if it is one.
+    /// Returns the corresponding disk defect, if there is one.
     fn of_disks(self) -> Option<Planted> {
         match self {
             Self::AppendUnsynced => Some(Planted::AppendUnsynced),
@@ -94,12 +96,12 @@ impl Defect {
 }
 
 fn range(text: &str) -> Result<Range<u64>, String> {
-    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("{text:?} is no number"));
+    let number = |text: &str| text.parse::<u64>().map_err(|_| format!("{text:?} is not a number"));
     let seeds = match text.split_once("..") {
         Some((from, to)) => number(from)?..number(to)?,
         None => 1..number(text)?.saturating_add(1),
     };
-    if seeds.is_empty() { Err("these are no seeds".into()) } else { Ok(seeds) }
+    if seeds.is_empty() { Err("the range of seeds is empty".into()) } else { Ok(seeds) }
 }
 
 fn time(text: &str) -> Result<Duration, String> {
@@ -109,9 +111,9 @@ fn time(text: &str) -> Result<Duration, String> {
         Some('s') => 1,
         Some('m') => 60,
         Some('h') => 3_600,
-        _ => return Err("a time is 90s, 10m or 1h".into()),
+        _ => return Err("expected a duration such as 90s, 10m or 1h".into()),
     };
-    let number: u32 = number.parse().map_err(|_| format!("{number:?} is no number"))?;
+    let number: u32 = number.parse().map_err(|_| format!("{number:?} is not a number"))?;
     Ok(Duration::from_secs(seconds * u64::from(number)))
 }
 
@@ -131,11 +133,11 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs one seed here; true if nothing was violated.
+/// Runs one seed in this process. Returns `true` if no invariant was violated.
 fn run(seed: u64, arguments: &Arguments) -> io::Result<bool> {
     let shown = if arguments.show { Shown::Everything } else { Shown::Changes };
     let run = world::Run { seed, planted: arguments.planted, shown };
-    // A thread of its own, so that nothing depends on what this one did before.
+    // Use a new thread, so that the run does not depend on this thread's earlier state.
     let running = std::thread::Builder::new().name("simulation".into());
     let report = running.spawn(move || world::run(run))?.join();
     let report = report.map_err(|_| io::Error::other("the simulation itself panicked"))?;

@@ -13,15 +13,15 @@ use turmoil::net::{TcpListener, TcpStream};
 
 use crate::trace::{self, note};
 
-/// Where nodes listen for each other.
+/// Port on which nodes listen for peers.
 const PORT: u16 = 7000;
 
-/// A host's name.
+/// Returns a node's host name.
 pub(crate) fn name(node: u64) -> String {
     format!("node{node}")
 }
 
-/// Where a node is reached.
+/// Returns a node's socket address.
 pub(crate) fn address(node: u64) -> String {
     format!("{}:{PORT}", name(node))
 }
@@ -31,12 +31,12 @@ fn number(name: &str) -> u64 {
     name.trim_start_matches("node").parse().unwrap_or_default()
 }
 
-/// The directed ways on which nothing comes through. Shared with who cuts them.
+/// The directed links that are partitioned. Shared with the fault injector.
 #[derive(Clone, Default)]
 pub(crate) struct Cuts(Arc<Mutex<BTreeSet<(u64, u64)>>>);
 
 impl Cuts {
-    /// These are cut, and no others.
+    /// Replaces the set of partitioned links.
     pub(crate) fn set(&self, cuts: BTreeSet<(u64, u64)>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = cuts;
     }
@@ -47,7 +47,7 @@ impl Cuts {
     }
 }
 
-/// The ways from one node.
+/// Opens one node's outgoing connections.
 pub(crate) struct Ways {
     pub(crate) node: u64,
     pub(crate) cuts: Cuts,
@@ -62,7 +62,7 @@ impl Net for Ways {
                     note!("n{from} connects to n{to}");
                     Ok(Box::new(Traced { stream, from, to }) as Stream)
                 }
-                // The simulation says so for what is lost on the way, too. A real network says nothing.
+                // turmoil also returns an error for a partitioned link. On a real network, the attempt would hang.
                 Err(_) if self.cuts.between(from, to) => std::future::pending().await,
                 Err(error) => Err(error),
             }
@@ -77,7 +77,7 @@ pub(crate) struct Door {
 }
 
 impl Door {
-    /// Listens on the host that is running.
+    /// Listens on the currently running simulated host.
     pub(crate) async fn open(node: u64) -> io::Result<Box<dyn Listener>> {
         let listener = TcpListener::bind(("0.0.0.0", PORT)).await?;
         Ok(Box::new(Self { node, listener }))
@@ -94,7 +94,7 @@ impl Listener for Door {
     }
 }
 
-/// A stream whose bytes go into the trace.
+/// A stream whose written bytes are added to the trace.
 struct Traced {
     stream: TcpStream,
     from: u64,

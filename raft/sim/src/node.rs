@@ -1,4 +1,4 @@
-//! What a node does from its start to its end, and how all of them come together at the end.
+//! The lifecycle of a simulated node, and the final check that all nodes converge.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -15,12 +15,12 @@ use crate::net::{Cuts, Door, Ways};
 use crate::shared::Shared;
 use crate::trace::{note, note_change};
 
-/// How often a node is looked at, and what is due is proposed.
+/// Interval for polling a node's status and proposing due ticks.
 const LOOK: Duration = Duration::from_millis(25);
-/// How often a node that has not settled is asked.
+/// Interval for polling nodes that have not converged yet.
 const SETTLE_LOOK: Duration = Duration::from_millis(50);
 
-/// What a node is made of, in each of its lives.
+/// A simulated node's configuration and resources, which persist across restarts.
 pub(crate) struct Node {
     pub(crate) config: NodeConfig,
     pub(crate) disk: Disk,
@@ -29,7 +29,7 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    /// From its start to its end.
+    /// Runs the node from start to stop.
     pub(crate) async fn live(self: Rc<Self>) -> turmoil::Result {
         let node = self.config.node.0;
         let ways = Arc::new(Ways { node, cuts: self.cuts.clone() });
@@ -53,7 +53,7 @@ impl Node {
     }
 }
 
-/// Tells the judge what a node says of itself, and proposes what is due if it leads.
+/// Reports a node's vote to the checker, and proposes due ticks while the node is the leader.
 async fn watch(cluster: Cluster, shared: Shared) {
     let mut ticking = None;
     loop {
@@ -64,7 +64,7 @@ async fn watch(cluster: Cluster, shared: Shared) {
         if is_due && ticking.as_ref().is_none_or(tokio::task::JoinHandle::is_finished) {
             let cluster = cluster.clone();
             ticking = Some(tokio::task::spawn_local(async move {
-                // Whoever leads then proposes it again.
+                // On failure, the next leader proposes the tick again.
                 let _ = cluster.propose(Tick, None).await;
             }));
         }
@@ -72,21 +72,21 @@ async fn watch(cluster: Cluster, shared: Shared) {
     }
 }
 
-/// Waits for the end of all faults; then a command must succeed through each node, and all of them must come
-/// to the same index.
+/// Waits until all faults are healed. A command must then succeed through each node, and all nodes must reach the same
+/// index.
 pub(crate) async fn come_together(shared: &Shared, nodes: u64) {
     sleep(Duration::from_millis(HEALED_MS)).await;
     for node in 1..=nodes {
         let player = PlayerId(NanoId::from_entropy(&[u8::try_from(node).unwrap_or(0); 32]));
         let scope = KeyScope::Player(player);
-        let key = ScopedKey { scope, key: "probe".parse().expect("it is short and plain") };
+        let key = ScopedKey { scope, key: "probe".parse().expect("the key is valid") };
         loop {
             let (probe, under) = (CreatePlayer { player, name: "probe".into() }, key.clone());
             let asked = shared.on(node, move |cluster| async move {
                 cluster.submit(cluster.next_request(), probe.into(), Some(under)).await
             });
             if let Some(Ok(answer)) = asked.await {
-                note!("n{node} takes a command at {}", answer.index);
+                note!("n{node} accepts a command at {}", answer.index);
                 shared.judge(|judge| judge.acknowledged(&key, &answer));
                 if answer.outcome.is_ok() {
                     break;

@@ -1,5 +1,5 @@
-//! Players and what they do: log in, queue through one node or two, fight, lose connections, log out. What has
-//! no answer is asked again with the same id through any node, and some of what has one, too.
+//! Simulated players, who log in, queue through one or two nodes, battle, disconnect and log out. Requests without a
+//! reply are retried with the same id through any node, as are some that did get a reply.
 
 use std::time::Duration;
 
@@ -17,32 +17,32 @@ use tokio::time::{sleep, timeout};
 use crate::shared::Shared;
 use crate::trace::note;
 
-/// One player in one place.
+/// A simulated player with one IP address.
 pub(crate) struct Player {
     number: u64,
     nodes: u64,
     rng: StdRng,
     shared: Shared,
-    /// Ids given out so far.
+    /// Number of ids generated so far.
     ids: u64,
 }
 
-/// How often something without an answer is asked again.
+/// Maximum number of attempts for a request that gets no reply.
 const TRIES_MAX: u32 = 8;
-/// How long a player waits for a match before it goes away again.
+/// Number of times a player polls for a match before giving up.
 const LOOKS_MAX: u32 = 25;
-/// How long a player waits for a linearizable read.
+/// Timeout for a linearizable read.
 const READ_PATIENCE: Duration = Duration::from_secs(3);
 const HOUR_MS: u64 = 3_600_000;
 
-/// What a player is logged in as.
+/// A player's id and tokens.
 struct Login {
     player: PlayerId,
     access: TokenId,
     refresh: TokenId,
 }
 
-/// What a player is connected as.
+/// A player's session and the node that it is connected to.
 struct Connection {
     session: SessionKey,
     node: u64,
@@ -50,7 +50,7 @@ struct Connection {
 
 impl Player {
     pub(crate) fn new(seed: u64, number: u64, nodes: u64, shared: Shared) -> Self {
-        // Far apart for seeds that are close.
+        // Spread out the RNG seeds of consecutive run seeds.
         let rng = StdRng::seed_from_u64(seed.wrapping_mul(1_000_003).wrapping_add(number));
         Self { number, nodes, rng, shared, ids: 0 }
     }
@@ -100,7 +100,7 @@ impl Player {
         }
     }
 
-    /// Revokes the token, and asks all nodes whether it counts.
+    /// Revokes the token and checks that no node still treats it as valid.
     async fn log_out(&mut self, login: &Login) {
         let scope = KeyScope::Player(login.player);
         let end = EndSessions { player: login.player, session: None, grace_ms: 0 };
@@ -121,13 +121,13 @@ impl Player {
             {
                 let at = read.index;
                 self.shared.judge(|judge| {
-                    judge.violated(format!("n{node} takes {token} at {at}, which was revoked"));
+                    judge.violated(format!("n{node} accepts revoked token {token} at {at}"));
                 });
             }
         }
     }
 
-    /// Connects, queues, fights if there is somebody, and goes.
+    /// Connects, queues, battles if an opponent is found, and disconnects.
     async fn visit(&mut self, login: &Login) {
         let session = format!("s{}", self.rng.random_range(0..2));
         let session = session.parse().map(|session| SessionKey { player: login.player, session });
@@ -148,7 +148,7 @@ impl Player {
                 self.insist_as(&connection, leave.into()).await;
                 break;
             }
-            // Its node may have lost it.
+            // The node may have lost the session.
             if self.rng.random_bool(0.1) && !self.reconnect(&mut connection).await {
                 return;
             }
@@ -173,7 +173,7 @@ impl Player {
             };
             let scope = KeyScope::Player(connection.session.player);
             let key = self.key(scope);
-            // The node that asks is the one that has the socket: it is not asked of another one.
+            // The proposing node holds the socket, so this request is not retried through another node.
             let answer = self.ask(connection.node, &key, &open.into()).await;
             if let Some(Ok(answer)) = answer
                 && answer.outcome.is_ok()
@@ -194,7 +194,7 @@ impl Player {
         self.connect(connection).await
     }
 
-    /// Joins; sometimes through two nodes at once, as one request or as two.
+    /// Joins the queue, sometimes through two nodes at once, with the same request id or with two.
     async fn queue(&mut self, connection: &Connection) {
         let Ok(socket) = socket(connection) else { return };
         let join = JoinQueue {
@@ -233,7 +233,7 @@ impl Player {
         self.shared.on(node, look).await
     }
 
-    /// Is ready, chooses a few times, and ends it.
+    /// Sends ready and a few selections, then usually ends the battle.
     async fn fight(&mut self, connection: &mut Connection, room: RoomId, seat: Seat) {
         let session = connection.session.clone();
         let mut inputs = vec![Input::Ready(seat)];
@@ -270,14 +270,14 @@ impl Player {
         self.insist(KeyScope::Player(connection.session.player), command).await
     }
 
-    /// Asks until there is an answer, under one id, through whichever node.
+    /// Retries a command with the same request id through random nodes until it gets a reply.
     async fn insist(&mut self, scope: KeyScope, command: Command) -> Option<Answer> {
         let key = self.key(scope);
         for _ in 0..TRIES_MAX {
             let node = self.any_node();
             if let Some(Ok(answer)) = self.ask(node, &key, &command).await {
                 if answer.outcome.is_ok() && self.rng.random_bool(0.15) {
-                    // As a client does whose answer was lost.
+                    // Retry anyway, like a client whose reply was lost.
                     let node = self.any_node();
                     self.ask(node, &key, &command).await;
                 }
@@ -313,18 +313,18 @@ impl Player {
     fn key(&mut self, scope: KeyScope) -> ScopedKey {
         self.ids += 1;
         let key = format!("p{}-{}", self.number, self.ids);
-        ScopedKey { scope, key: key.parse().expect("it is short and plain") }
+        ScopedKey { scope, key: key.parse().expect("the key is valid") }
     }
 }
 
-/// Asks a node once. It submits the same request again if it can't tell what became of it.
+/// Submits a command through one node. If the outcome is unknown, the node resubmits the same request once.
 async fn ask(
     shared: &Shared,
     node: u64,
     key: &ScopedKey,
     command: &Command,
 ) -> Option<Result<Answer, ProposeError>> {
-    note!("{} asks n{node}: {command}", key.key.as_str());
+    note!("{} is sent to n{node}: {command}", key.key.as_str());
     let (to_ask, under) = (command.clone(), key.clone());
     let as_new = shared.repeats_as_new();
     let asked = shared.on(node, move |cluster| async move {
@@ -337,16 +337,16 @@ async fn ask(
     });
     let told = asked.await;
     match &told {
-        None => note!("{} has no answer: n{node} is gone", key.key.as_str()),
-        Some(Err(error)) => note!("{} has no answer: {error}", key.key.as_str()),
+        None => note!("{} got no reply: n{node} is down", key.key.as_str()),
+        Some(Err(error)) => note!("{} got no reply: {error}", key.key.as_str()),
         Some(Ok(answer)) => {
             match &answer.outcome {
-                Ok(reply) => note!("{} is answered at {}: {reply}", key.key.as_str(), answer.index),
+                Ok(reply) => note!("{} got a reply at {}: {reply}", key.key.as_str(), answer.index),
                 Err(refusal) => {
-                    note!("{} is refused at {}: {refusal}", key.key.as_str(), answer.index);
+                    note!("{} is rejected at {}: {refusal}", key.key.as_str(), answer.index);
                 }
             }
-            // Without its key the log says nothing of it.
+            // Without its client key, the request cannot be found in the Raft log.
             if !as_new {
                 shared.judge(|judge| judge.acknowledged(key, answer));
             }

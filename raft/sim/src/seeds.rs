@@ -1,4 +1,4 @@
-//! Many seeds, some at once, each in a process of its own: they share nothing, so none changes another one's run.
+//! Runs many seeds in parallel, each in its own process, so that no run can affect another.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -9,12 +9,13 @@ use std::time::{Duration, Instant};
 
 use crate::{Arguments, FAILED, entropy};
 
-/// How often running seeds are looked at.
+/// Interval for polling the running processes.
 const LOOK: Duration = Duration::from_millis(5);
-/// A seed that takes longer hangs.
+/// A seed that takes longer than this is considered hung.
 const SEED_PATIENCE: Duration = Duration::from_secs(600);
 
-/// Runs all seeds that were asked for; true if that is how it should be.
+/// Runs all requested seeds. Returns `true` if the result is as expected: no violation, or detection of the planted
+/// defect.
 pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
     let library = entropy::library()?;
     let began = Instant::now();
@@ -43,7 +44,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
             if child.try_wait()?.is_some() {
                 ended.push(*seed);
             } else if since.elapsed() > SEED_PATIENCE {
-                println!("seed {seed}: VIOLATION: it hangs");
+                println!("seed {seed}: VIOLATION: timed out");
                 child.kill()?;
             }
         }
@@ -52,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
             let output = child.wait_with_output()?;
             print!("{}", String::from_utf8_lossy(&output.stdout));
             ran += 1;
-            // Not a word about what was simulated.
+            // This exit code means that the simulation did not run, not that it found a violation.
             if output.status.code() == Some(i32::from(FAILED)) {
                 return Err(io::Error::other(format!("seed {seed} could not be run")));
             }
@@ -60,7 +61,7 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
                 violated.push(seed);
                 let seconds = since.elapsed().as_secs_f64();
                 println!(
-                    "seed {seed}: failed after {seconds:.1} s; again: {}",
+                    "seed {seed}: failed after {seconds:.1} s; to reproduce: {}",
                     again(seed, arguments)
                 );
             }
@@ -68,9 +69,9 @@ pub(crate) fn run(arguments: &Arguments) -> io::Result<bool> {
         sleep(LOOK);
     }
     let seconds = began.elapsed().as_secs_f64();
-    println!("{ran} seeds from {from} in {seconds:.1} s, {} violated", violated.len());
+    println!("{ran} seeds from {from} in {seconds:.1} s, {} failed", violated.len());
     if !violated.is_empty() {
-        println!("violated: {violated:?}");
+        println!("failed seeds: {violated:?}");
     }
     match arguments.planted {
         None => Ok(violated.is_empty()),
@@ -93,13 +94,13 @@ fn begin(library: &Path, seed: u64, arguments: &Arguments) -> io::Result<Child> 
     if arguments.show {
         process.arg("--show");
     }
-    // Of one seed one wants to read more than that it went well.
+    // Show the details on standard error when running a single seed.
     let told = if arguments.seed.is_some() { Stdio::inherit() } else { Stdio::null() };
     let told = if arguments.show { Stdio::inherit() } else { told };
     process.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(told).spawn()
 }
 
-/// How to run a seed again and read what happens.
+/// Returns the command that reproduces a seed with its details.
 fn again(seed: u64, arguments: &Arguments) -> String {
     let planted =
         arguments.planted.map(|defect| format!(" PLANTED={}", defect.name())).unwrap_or_default();

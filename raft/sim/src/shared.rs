@@ -1,4 +1,4 @@
-//! What the parts of a run have in common: the way into each node that runs, and the judge.
+//! State shared by all parts of a run: a task channel to each running node, and the checker.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -10,21 +10,21 @@ use tokio::sync::{mpsc, oneshot};
 
 use crate::judge::Judge;
 
-/// Something to be done on a node, by a task of that node.
+/// A task to run on a node.
 pub(crate) type Errand = Box<dyn FnOnce(Cluster) -> LocalBoxFuture<'static, ()>>;
 
-/// Shared by everything in a run.
+/// Handle to the state shared by all parts of a run.
 #[derive(Clone)]
 pub(crate) struct Shared(Rc<Inner>);
 
 #[derive(Default)]
 struct Inner {
     judge: RefCell<Judge>,
-    /// Of the nodes that have started.
+    /// Task channels of the running nodes.
     doors: RefCell<BTreeMap<u64, mpsc::UnboundedSender<Errand>>>,
     is_over: Cell<bool>,
     is_settled: Cell<bool>,
-    /// A defect: nobody says that he asks again.
+    /// Planted defect: requests carry no client key, so retries count as new requests.
     repeats_as_new: bool,
 }
 
@@ -37,24 +37,24 @@ impl Shared {
         self.0.repeats_as_new
     }
 
-    /// Asks or tells the judge.
+    /// Runs a closure with access to the checker.
     pub(crate) fn judge<T>(&self, ask: impl FnOnce(&mut Judge) -> T) -> T {
         ask(&mut self.0.judge.borrow_mut())
     }
 
-    /// A node takes errands.
+    /// Registers a running node and returns its task receiver.
     pub(crate) fn open(&self, node: u64) -> mpsc::UnboundedReceiver<Errand> {
         let (door, errands) = mpsc::unbounded_channel();
         self.0.doors.borrow_mut().insert(node, door);
         errands
     }
 
-    /// It does not any more.
+    /// Unregisters a node.
     pub(crate) fn close(&self, node: u64) {
         self.0.doors.borrow_mut().remove(&node);
     }
 
-    /// Does something on a node; `None` where it does not run, or died meanwhile.
+    /// Runs a task on a node. Returns `None` if the node is not running or dies meanwhile.
     pub(crate) async fn on<T, F>(
         &self,
         node: u64,
@@ -67,7 +67,7 @@ impl Shared {
         let (told, done) = oneshot::channel();
         let errand: Errand = Box::new(move |cluster| {
             Box::pin(async move {
-                // Whoever asked may be gone.
+                // The caller may have been dropped.
                 let _ = told.send(what(cluster).await);
             })
         });
@@ -76,7 +76,7 @@ impl Shared {
         done.await.ok()
     }
 
-    /// Nothing new is begun by players from here on.
+    /// Signals the players to start no new activity.
     pub(crate) fn end(&self) {
         self.0.is_over.set(true);
     }
@@ -85,7 +85,7 @@ impl Shared {
         self.0.is_over.get()
     }
 
-    /// All nodes have come together.
+    /// Records that all nodes have converged.
     pub(crate) fn settle(&self) {
         self.0.is_settled.set(true);
     }

@@ -1,6 +1,6 @@
-//! What happened, in order. Each line goes into a digest; two runs of one seed must have the same one.
+//! The ordered trace of a run. Every line is added to a digest, which must be the same for two runs of one seed.
 //!
-//! Bytes between nodes go into it, too, so hardly anything that differs could hide.
+//! The bytes sent between nodes are added too, so almost any nondeterminism changes the digest.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -10,14 +10,14 @@ thread_local! {
     static TRACE: RefCell<Trace> = RefCell::new(Trace::default());
 }
 
-/// Which lines are written to standard error.
+/// Selects the lines that are written to standard error.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Shown {
     #[default]
     Nothing,
-    /// Changes of the world, and what ends the run.
+    /// Fault events, and the event that ends the run.
     Changes,
-    /// All, and the nodes' own log lines between them.
+    /// All lines, interleaved with the nodes' own log lines.
     Everything,
 }
 
@@ -29,14 +29,14 @@ struct Trace {
     shown: Shown,
 }
 
-/// Writes lines to standard error from here on.
+/// Sets which lines are written to standard error from now on.
 pub(crate) fn show(shown: Shown) {
     TRACE.with_borrow_mut(|trace| trace.shown = shown);
 }
 
-/// Writes a line that is not part of the trace, if lines are written.
+/// Writes a line that is not part of the trace, if everything is shown.
 pub(crate) fn aside(what: &str) {
-    // Whoever is writing a line now has no other to write.
+    // Skip the line if the trace is already borrowed to write another.
     TRACE.with(|trace| {
         if let Ok(trace) = trace.try_borrow()
             && trace.shown == Shown::Everything
@@ -46,17 +46,17 @@ pub(crate) fn aside(what: &str) {
     });
 }
 
-/// Sets the time that lines begin with.
+/// Sets the timestamp for subsequent lines.
 pub(crate) fn set_now(now_ms: u128) {
     TRACE.with_borrow_mut(|trace| trace.now_ms = now_ms);
 }
 
-/// The time since the beginning, milliseconds.
+/// Returns the time since the start of the run, in milliseconds.
 pub(crate) fn now_ms() -> u128 {
     TRACE.with_borrow(|trace| trace.now_ms)
 }
 
-/// Adds a line, which is written where at least so much is shown.
+/// Adds a line to the trace, and prints it if the verbosity is at least the given level.
 pub(crate) fn line(from: Shown, what: fmt::Arguments<'_>) {
     TRACE.with_borrow_mut(|trace| {
         let line = format!("{:>6} {what}", trace.now_ms);
@@ -68,7 +68,7 @@ pub(crate) fn line(from: Shown, what: fmt::Arguments<'_>) {
     });
 }
 
-/// Adds bytes that went from one node to another.
+/// Adds bytes sent from one node to another.
 pub(crate) fn sent(from: u64, to: u64, bytes: &[u8]) {
     TRACE.with_borrow_mut(|trace| {
         trace.hasher.write_u64(from);
@@ -77,12 +77,12 @@ pub(crate) fn sent(from: u64, to: u64, bytes: &[u8]) {
     });
 }
 
-/// The digest of everything so far, and the number of lines.
+/// Returns the digest of the trace so far and its number of lines.
 pub(crate) fn digest() -> (u64, u64) {
     TRACE.with_borrow(|trace| (trace.hasher.finish(), trace.lines))
 }
 
-/// Adds a line that is formatted as by `println!`.
+/// Adds a line, formatted like `println!`.
 macro_rules! note {
     ($($what:tt)*) => {
         $crate::trace::line($crate::trace::Shown::Everything, format_args!($($what)*))
@@ -90,7 +90,7 @@ macro_rules! note {
 }
 pub(crate) use note;
 
-/// The same for a change of the world.
+/// Like `note!`, for fault events and other major events.
 macro_rules! note_change {
     ($($what:tt)*) => {
         $crate::trace::line($crate::trace::Shown::Changes, format_args!($($what)*))

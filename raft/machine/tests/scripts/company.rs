@@ -1,8 +1,8 @@
-//! Lines, ratings, blocks and parties as scripts write them.
+//! Parses the script commands for queues, ratings, blocks and private rooms.
 //!
-//! `line ann/1 ranked` stands in the line of that rule set: `casual` is first come, first served; `ranked` goes by
-//! rating, and lets a player fight once at a time; `steady` reckons by Glicko-2. Parties are p1, p2, … as they open.
-//! With `for=PACK` a join or a start names the pack that its teams were checked for.
+//! `line ann/1 ranked` joins the queue of that rule set. `casual` is first come, first served; `ranked` pairs by rating
+//! and allows one battle per player at a time; `steady` uses Glicko-2. Private rooms are named p1, p2, … in creation
+//! order. With `for=PACK`, a join or a start names the pack against which its teams were validated.
 
 use std::fmt::Write as _;
 
@@ -60,7 +60,7 @@ impl World {
             let rule_set: RuleSetId = positional(args)?.parse()?;
             let value = number(positional(args)?)?;
             let wins = number(positional(args)?)?;
-            // Older than whatever began here.
+            // The creation time is earlier than that of any rating created here.
             let rating = Rating { value, highest: value, wins, ..Rating::new(WallTime(0)) };
             let found = vec![(self.player(first), rule_set, rating)];
             return Ok(KeepRatings { kept: Vec::new(), found }.into());
@@ -84,7 +84,7 @@ impl World {
                 let rule_set = args.take_key("rules").unwrap_or("casual").parse()?;
                 let start = StartParty { session, team, rule_set, clocks: CLOCKS };
                 let Some(pack) = args.take_key("for").map(pack) else { return Ok(start.into()) };
-                // `checked=TEXT`: the team of the other player that the host's node has seen.
+                // `checked=TEXT` is the other player's team as the host's node saw it.
                 let stored = args.take_key("checked").unwrap_or("[]");
                 let other = self.player(positional(args)?);
                 let others = vec![CheckedTeam::new(other, stored, "[2]".into())];
@@ -151,7 +151,7 @@ impl World {
     }
 
     pub(crate) fn party_code(&self, name: &str) -> Result<PartyCode, Failure> {
-        let number: usize = number(name.strip_prefix('p').ok_or("not pN")?)?;
+        let number: usize = number(name.strip_prefix('p').ok_or("expected pN")?)?;
         Ok(self.parties.get(number - 1).cloned().unwrap_or("NONE22".parse()?))
     }
 

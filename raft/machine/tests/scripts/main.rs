@@ -1,18 +1,21 @@
-//! The machine's behaviour as transcripts: `testscripts/<area>/<what it shows>`.
+//! Golden script tests of the state machine, in `testscripts/<area>/<behaviour>`.
 //!
-//! A script's commands become proposals; below each block stands what the machine answered and what
-//! everyone is told. `UPDATE_GOLDENFILES=1` writes it anew: read the diff.
+//! A script's commands become proposals. Below each block are the state machine's replies and effects.
+//! `UPDATE_GOLDENFILES=1` regenerates them; review the diff.
 //!
-//! Names: `ann/1` is session 1 of player ann, connected by socket `ann-1` unless told otherwise;
-//! rooms are r1, r2, … in the order in which they open; tokens are t1, t2, … as they are given, the
-//! access token of a pair first; packs are named by a word, those that a studio
-//! brings by one that begins with `own-`; parties are p1, p2, … (`company.rs`). The prefix (`n2:`) names the node that proposes, n1 without one. `(start ann bob)` brings up n1 and n2 with
-//! the pack `starter`, and connects these players at n1.
+//! Naming conventions:
 //!
-//! After every proposal the machine is also encoded, decoded and restored, which must give the very
-//! same machine, indexes and deadlines included.
+//! * `ann/1` is session 1 of player ann, connected by socket `ann-1` unless specified otherwise.
+//! * Rooms are r1, r2, … in creation order, and private rooms are p1, p2, ….
+//! * Tokens are t1, t2, … in order of issue, with the access token of a pair first.
+//! * Packs are named by a word. Names of scripted packs start with `own-`.
+//! * A prefix such as `n2:` names the proposing node; the default is n1.
+//! * `(start ann bob)` starts n1 and n2 with the pack `starter` and connects these players to n1.
+//!
+//! After every proposal, the state is also encoded, decoded and restored. The result must be identical, including
+//! indexes and deadlines.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod codes;
 mod commands;

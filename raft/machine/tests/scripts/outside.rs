@@ -1,4 +1,4 @@
-//! Commands about players who are kept in a database, as scripts write them.
+//! Parses the script commands for players stored in an external database.
 
 use goldenscript::ArgumentConsumer;
 use serverv2_machine::{
@@ -11,8 +11,8 @@ use crate::world::{Failure, World, positional};
 const LIFETIMES: Lifetimes = Lifetimes { access_ms: 20_000, refresh_ms: 50_000 };
 
 impl World {
-    /// `records cluster|x`, `open-outside ann/1 NAME`, `issue ann`, `refresh-outside ann tN`; a database
-    /// is named by a letter.
+    /// Parses `records cluster|x`, `open-outside ann/1 NAME`, `issue ann` and `refresh-outside ann tN`. A database is
+    /// named by a letter.
     pub(crate) fn outside_command(
         &mut self,
         name: &str,

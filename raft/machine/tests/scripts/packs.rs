@@ -1,4 +1,4 @@
-//! Packs as scripts name them, and those that the cluster keeps.
+//! Parses pack names and the script commands for stored packs.
 
 use std::fmt::Write as _;
 
@@ -7,7 +7,7 @@ use serverv2_machine::{Blob, Command, Digest, PackRef, PacksView, StorePack};
 
 use crate::world::{Failure, World, number, positional};
 
-/// A built-in pack, or by `own-NAME` one that a studio brings.
+/// Returns the built-in pack with this name, or a scripted pack for `own-NAME`.
 pub(crate) fn pack(name: &str) -> PackRef {
     let (engine, name) = match name.strip_prefix("own-") {
         Some(name) => ("js/1", name),
@@ -20,10 +20,10 @@ pub(crate) fn pack(name: &str) -> PackRef {
     PackRef { engine: engine.into(), digest: Digest(digest) }
 }
 
-/// `store-pack own-NAME 0/2 bytes=9`: the first of two parts, with the letter `of=x` over and over.
+/// Parses `store-pack own-NAME 0/2 bytes=9`: the first of two parts, filled with the letter given by `of=x`.
 pub(crate) fn store_pack(args: &mut ArgumentConsumer<'_>) -> Result<Command, Failure> {
     let pack = pack(positional(args)?);
-    let (part, parts) = positional(args)?.split_once('/').ok_or("not PART/PARTS")?;
+    let (part, parts) = positional(args)?.split_once('/').ok_or("expected PART/PARTS")?;
     let letter = args.take_key("of").unwrap_or("p").bytes().next().unwrap_or(0);
     let bytes = Blob(vec![letter; args.take_key("bytes").map_or(Ok(1), number)?].into());
     Ok(StorePack { pack, part: number(part)?, parts: number(parts)?, bytes }.into())

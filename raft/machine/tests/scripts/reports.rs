@@ -1,4 +1,4 @@
-//! Commands about battle reports as scripts write them, and how they are shown.
+//! Parses the script commands for battle reports, and prints reports.
 
 use std::fmt::Write as _;
 
@@ -11,7 +11,8 @@ use serverv2_machine::{
 use crate::world::{Failure, World, number, positional};
 
 impl World {
-    /// `reports on`, `store r1 bytes=9`, `store r1 failed|elsewhere`, `expire before=MS age=MS`, `sweep age=MS`.
+    /// Parses `reports on`, `store r1 bytes=9`, `store r1 failed|elsewhere`, `expire before=MS age=MS` and `sweep
+    /// age=MS`.
     pub(crate) fn report_command(
         &mut self,
         name: &str,
@@ -26,7 +27,7 @@ impl World {
                     None => match positional(args)? {
                         "failed" => Rendered::Nothing(WhyMissing::ReplayFailed),
                         "elsewhere" => Rendered::Elsewhere,
-                        _ => return Err("bytes=, failed or elsewhere".into()),
+                        _ => return Err("expected bytes=, failed or elsewhere".into()),
                     },
                 };
                 StoreReport { room, rendered }.into()
@@ -35,7 +36,7 @@ impl World {
                 let before: u64 = args.take_key("before").map_or(Ok(0), number)?;
                 let older_than_ms = args.take_key("age").map_or(Ok(u64::MAX), number)?;
                 let at_most = args.take_key("at-most").map_or(Ok(u32::MAX), number)?;
-                // As the stamps of scripts are made.
+                // Scripts use this base for all wall times.
                 let before = WallTime(1_700_000_000_000 + before);
                 ExpireReports { before, older_than_ms, at_most }.into()
             }
@@ -65,7 +66,7 @@ impl World {
             }
             writeln!(out, " messages {}", row.messages)?;
         }
-        // The day of all stamps in scripts.
+        // All timestamps in scripts fall on this day.
         let it = view.statistics(19_675);
         let (battles, players, today, seconds) = (it.battles, it.players, it.since_day, it.seconds);
         let (pending, bytes) = view.pending_count();

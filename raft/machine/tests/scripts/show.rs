@@ -1,4 +1,4 @@
-//! What scripts look at: the machine's read models.
+//! The `show` script command, which prints the state machine's views.
 
 use std::fmt::Write as _;
 
@@ -125,7 +125,7 @@ impl World {
                 let room = self.room(positional(args)?)?;
                 self.show_room(&mut out, room)?;
             }
-            what => return Err(format!("can't show {what}").into()),
+            what => return Err(format!("cannot show {what}").into()),
         }
         Ok(out)
     }

@@ -1,4 +1,4 @@
-//! What a script runs in: one machine, and the short names of everything in it.
+//! The script runner: one state machine, and short names for the ids in it.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -12,7 +12,7 @@ use serverv2_machine::{
 
 pub(crate) type Failure = Box<dyn Error>;
 
-/// A machine, its records, and the short names of everything in it.
+/// A state machine, its records, and short names for the ids in it.
 #[derive(Default)]
 pub(crate) struct World {
     pub(crate) machine: Machine,
@@ -101,25 +101,25 @@ impl World {
         }
         self.restore_and_compare()?;
         let line = applied.to_string();
-        let (request, rest) = line.split_once(' ').expect("the answer follows the request");
+        let (request, rest) = line.split_once(' ').expect("the reply follows the request id");
         Ok(format!("{request} {}ms {} {rest}\n", proposal.at.0, proposal.command))
     }
 
     fn restore_and_compare(&self) -> Result<(), Failure> {
         if self.machine.level() > LATEST_LEVEL {
-            return Ok(()); // A script played a future build; this one can't restore it.
+            return Ok(()); // The script simulated a future build, whose snapshot this build cannot restore.
         }
         let bytes = Snapshot::take(&self.machine, &self.records).encode();
         let (restored, kept) = Snapshot::decode(&bytes)?.restore();
         if restored != self.machine {
-            return Err("restoring gave another machine".into());
+            return Err("the restored state differs".into());
         }
         let mut records = MemoryRecords::default();
         for (key, value) in kept {
             records.set(key, Some(value));
         }
         if restored.digest(&records) != self.machine.digest(&self.records) {
-            return Err("restoring gave another digest".into());
+            return Err("the restored digest differs".into());
         }
         Ok(())
     }
@@ -203,18 +203,18 @@ impl World {
     }
 
     pub(crate) fn player(&mut self, name: &str) -> PlayerId {
-        let id = format!("{name:_<21}").parse().expect("short names make ids");
+        let id = format!("{name:_<21}").parse().expect("a padded short name is a valid id");
         self.players.insert(name.into(), id);
         id
     }
 
     pub(crate) fn session(&mut self, text: &str) -> Result<SessionKey, Failure> {
-        let (player, session) = text.split_once('/').ok_or("not PLAYER/SESSION")?;
+        let (player, session) = text.split_once('/').ok_or("expected PLAYER/SESSION")?;
         Ok(SessionKey { player: self.player(player), session: session.parse()? })
     }
 
     pub(crate) fn room(&self, name: &str) -> Result<RoomId, Failure> {
-        let number: usize = number(name.strip_prefix('r').ok_or("not rN")?)?;
+        let number: usize = number(name.strip_prefix('r').ok_or("expected rN")?)?;
         match self.rooms.get(number - 1) {
             Some(room) => Ok(*room),
             None => Ok(RoomId(NanoId::from_entropy(&[9; 32]))),
@@ -225,11 +225,11 @@ impl World {
         if name.starts_with("old-") {
             return Ok(format!("{name:-<21}").parse()?);
         }
-        let number: usize = number(name.strip_prefix('t').ok_or("not tN")?)?;
+        let number: usize = number(name.strip_prefix('t').ok_or("expected tN")?)?;
         Ok(*self.tokens.get(number - 1).ok_or("no such token")?)
     }
 
-    /// The same text with short names.
+    /// Replaces the ids in a text with their short names.
     pub(crate) fn short(&self, text: &str) -> String {
         let mut text = text.to_owned();
         for (name, id) in &self.players {
@@ -264,5 +264,5 @@ where
 }
 
 pub(crate) fn node_id(text: &str) -> Result<NodeId, Failure> {
-    Ok(NodeId(number(text.strip_prefix('n').ok_or("not nN")?)?))
+    Ok(NodeId(number(text.strip_prefix('n').ok_or("expected nN")?)?))
 }
