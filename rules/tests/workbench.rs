@@ -1,6 +1,6 @@
-//! What authors do with a battle while they write its rules.
+//! Tests of the workbench, on which authors play a battle while they edit its rules.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use serverv2_rules::{Bundle, Launch, Limits};
 const HARBOUR: &str = include_str!("../../examples/harbour/rules.js");
 const HARBOUR_MAP: &str = include_str!("../../examples/harbour/rules.js.map");
 const SEED: &str = "00112233445566778899aabbccddeeff";
-/// When all this happens.
+/// The time used for every call.
 const AT: u64 = 1_700_000_000_000;
 
-/// A server holds one, and many ask it.
+/// The server shares the workbench between threads.
 const _: () = {
     const fn is_sent_between_threads<T: Send>() {}
     is_sent_between_threads::<Workbench>();
     is_sent_between_threads::<Scene>();
 };
 
-/// Both players count up in turn, by steps that they choose.
+/// A game in which the players take turns to add a number of their choice to a counter.
 const COUNTING: &str = "
 module.exports = {
   start: () => ({ n: 0 }),
@@ -40,7 +40,7 @@ fn bundle(source: &str) -> Result<Arc<Bundle>, String> {
     Ok(Arc::new(Bundle { id, version, file, source: source.into(), map, ..Bundle::default() }))
 }
 
-/// The rules with something else in one place.
+/// Returns the rules with one piece of their source replaced.
 fn changed(source: &str, from: &str, to: &str) -> Result<Arc<Bundle>, String> {
     assert_eq!(source.matches(from).count(), 1, "{from}");
     bundle(&source.replace(from, to))
@@ -52,24 +52,24 @@ fn bench(source: &str) -> Workbench {
     bench
 }
 
-/// As the page gets it.
+/// Returns the scene as the page receives it.
 fn sent(scene: Scene) -> Json {
     serde_json::to_value(scene).unwrap()
 }
 
-/// Takes the last choice of whoever is asked first.
+/// Plays `times` steps, each with the last choice of the first player who has any.
 fn play(bench: &mut Workbench, times: usize) -> Json {
     for _ in 0..times {
         let scene = sent(bench.scene());
         let asked = |seat: &usize| scene["seats"][seat]["choices"].as_array().unwrap().last();
         let seat =
-            [0, 1].into_iter().find(|seat| asked(seat).is_some()).expect("somebody is asked");
+            [0, 1].into_iter().find(|seat| asked(seat).is_some()).expect("a player has a choice");
         bench.choose(seat, asked(&seat).unwrap(), AT).unwrap();
     }
     sent(bench.scene())
 }
 
-/// What was chosen so far.
+/// Returns the seat and choice of each step so far.
 fn chosen(scene: &Json) -> Vec<Json> {
     let steps = scene["steps"].as_array().unwrap();
     steps.iter().skip(1).map(|step| json!([step["seat"], step["choice"]])).collect()
@@ -130,11 +130,11 @@ fn a_battle_stops_before_the_first_choice_that_is_no_longer_offered_and_says_so(
     assert_eq!(scene["stopped"], json!({"step": 2, "seat": 1, "choice": {"add": 3}, "why": why}));
     assert_eq!(scene["seats"][1]["choices"], json!([{"add": 1}, {"add": 5}]));
 
-    // The later steps wait for rules that offer them again.
+    // The later steps are kept, and replayed once the rules offer them again.
     let scene = sent(bench.reload(bundle(COUNTING), AT));
     assert_eq!((&scene["steps"], &scene["stopped"]), (&before["steps"], &Json::Null));
 
-    // Whoever plays on from where it stopped has given them up.
+    // Playing a new step from where the replay stopped discards them.
     bench.reload(changed(COUNTING, "{ add: 3 }", "{ add: 5 }"), AT);
     let scene = sent(bench.choose(1, &json!({"add": 5}), AT).unwrap());
     assert_eq!(scene["stopped"], Json::Null);
@@ -152,7 +152,7 @@ fn a_mistake_is_shown_with_its_line_and_the_mended_file_plays_on() {
     let fault = &scene["fault"];
     assert_eq!(fault["message"], "TypeError: cannot read property 'there' of undefined");
     assert_eq!(fault["step"], 2);
-    // The battle stands where the last step went well, and can be played.
+    // The battle stays at the last successful step, and can be played.
     assert_eq!(chosen(&scene), chosen(&before)[..1]);
     assert!(!scene["seats"][1]["choices"].as_array().unwrap().is_empty());
     assert_eq!(sent(bench.reload(bundle(HARBOUR), AT))["steps"], before["steps"]);
@@ -197,7 +197,7 @@ fn a_file_that_cannot_be_loaded_leaves_the_battle_as_it_is() {
         assert_eq!((&scene["steps"], &scene["seats"]), (&before["steps"], &before["seats"]));
         assert_eq!(scene["pack"], before["pack"]);
     }
-    // It can even be played, by the last rules that were whole.
+    // The battle can still be played, with the last rules that loaded.
     let scene = play(&mut bench, 1);
     assert_eq!(
         (&scene["fault"]["message"], chosen(&scene).len()),
@@ -221,7 +221,7 @@ fn without_rules_there_is_no_battle_until_they_come() {
     assert_eq!(refused, "There are no rules yet that could be loaded.");
     assert!(bench.moment(0).is_err());
 
-    // They are there, but can't begin a battle.
+    // The rules load, but fail to start a battle.
     let scene = sent(bench.reload(changed(COUNTING, "({ n: 0 })", "null.n"), AT));
     assert_eq!((&scene["fault"]["step"], &scene["steps"]), (&json!(0), &json!([])));
     let refused = bench.choose(0, &json!({"add": 1}), AT).unwrap_err().to_string();
@@ -276,7 +276,7 @@ fn steps_are_taken_back_and_other_choices_made() {
     assert_eq!(
         chosen(&sent(bench.back(9).unwrap())),
         chosen(&scene),
-        "there is nothing to take back"
+        "there is nothing to undo"
     );
     assert!(bench.back(0).unwrap_err().to_string().starts_with("The start can’t be taken back"));
 }
@@ -307,7 +307,7 @@ fn the_same_seed_and_choices_give_the_same_battle() {
 fn each_player_sees_only_his_own_sailors() {
     let mut bench = bench(HARBOUR);
     let scene = bench.begin(Some(SEED), Some([0, 1]), AT).unwrap();
-    // In the author's own order.
+    // The author's key order is preserved.
     assert!(scene.sight.seats[0].view.get().starts_with(r#"{"you":0,"ship":{"name":"#));
     let scene = sent(scene);
     for seat in [0, 1] {
@@ -331,7 +331,7 @@ fn an_earlier_moment_is_shown_as_it_was_and_the_battle_stays() {
     for _ in 0..12 {
         seen.push(play(&mut bench, 1));
     }
-    // These rules have shown none of them yet.
+    // Reload with a different bundle, so that no earlier views are cached.
     let other = format!("// The same once more.\n{HARBOUR}");
     let now = sent(bench.reload(bundle(&other), AT));
     for step in [3, 0, 12, 7] {

@@ -1,9 +1,9 @@
-//! How long an entry takes until it is durable in the log, one after the other and many at once, beside the same bytes
-//! appended to a bare file.
+//! Benchmarks the latency until a Raft log entry is durable, singly and in batches, against appending the same bytes to
+//! a plain file.
 //!
 //! `cargo bench -p serverv2-storage --bench append`
 //!
-//! The folder is where `TMPDIR` points; its disk decides most of it.
+//! The files are created in `TMPDIR`, whose disk dominates the results.
 
 use std::fs::File;
 use std::io;
@@ -18,7 +18,7 @@ const ROUNDS: u64 = 3_000;
 const BYTES: usize = 300;
 const GROUP: u64 = 64;
 
-/// An entry that means nothing.
+/// A dummy entry.
 #[derive(Clone)]
 struct Line(u64);
 
@@ -42,10 +42,10 @@ impl Record for Line {
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let dir = tempfile::tempdir()?;
     println!("{:34} p50 us  p99 us  entries/s", "");
-    for (what, group) in [("one after the other", 1), ("64 at once", GROUP)] {
+    for (what, group) in [("one at a time", 1), ("64 at once", GROUP)] {
         let folder = dir.path().join(group.to_string());
-        print(&format!("the log, {what}"), group, log(&folder, group)?);
-        for (kind, has_room) in [("a file that grows", false), ("a file with room", true)] {
+        print(&format!("Raft log, {what}"), group, log(&folder, group)?);
+        for (kind, has_room) in [("growing file", false), ("preallocated file", true)] {
             let path = dir.path().join(format!("{group}-{has_room}"));
             print(&format!("{kind}, {what}"), group, bare(&path, group, has_room)?);
         }

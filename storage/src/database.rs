@@ -1,16 +1,15 @@
-//! A sled database whose writes reach the disk when we say so.
+//! A sled database with explicit, reliable syncing.
 //!
-//! sled's own flush does not: each is followed by `fdatasync` of its file, through a handle of our
-//! own. sled orders all writes of one database in that file, so what a crash leaves is a prefix of
-//! what was written. It puts large values into files of their own, which it never syncs: whoever
-//! writes cuts them (`pieces.rs`), and a file that is there all the same is an error.
+//! sled's own flush is not durable, so each one is followed by `fdatasync` of its file, through a separate handle. sled
+//! orders all writes of a database in that file, so a crash leaves a prefix of what was written. It stores large values
+//! in separate files, which it never syncs. Writers therefore split values into pieces (`pieces.rs`), and any such file
+//! is an error.
 //!
-//! What belongs together is never a batch or a transaction of sled's, but written in an order in which each
-//! beginning of it is a state that is known when it is found. sled has one lock for all databases of the
-//! *process*: whoever reads, writes or flushes shares it, a flush keeps it until the disk has answered, and a
-//! batch wants it alone. One batch behind one flush of a slow disk is in front of every reader. Without any
-//! batch nobody takes the lock at all, and what is in memory is read and written while a flush waits.
-//! `clippy.toml` refuses whatever would take it.
+//! Related writes never use a sled batch or transaction. They are ordered so that every prefix is a state that recovery
+//! recognises. The reason is sled's *process-wide* lock: reads, writes and flushes share it, a flush holds it until the
+//! disk responds, and a batch needs it exclusively. A batch that waits for a flush on a slow disk would block every
+//! reader. Without batches the lock is never taken, and cached data can be read and written during a flush.
+//! `clippy.toml` forbids the calls that would take it.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -25,11 +24,11 @@ use crate::header::{Folder, LOCK_PATIENCE, LOCK_PAUSE};
 use crate::table::{self, Of, Table};
 use crate::{files, leftovers};
 
-/// Memory that one database may use for its pages.
+/// Size of each database's page cache.
 const CACHE_BYTES: u64 = 64 * 1024 * 1024;
-/// sled's file in its folder.
+/// Name of sled's data file.
 const FILE: &str = "db";
-/// sled's settings of that file, which it does not sync.
+/// Name of sled's configuration file, which sled does not sync.
 const SETTINGS: &str = "conf";
 
 /// An open database. Clones share it.
@@ -42,19 +41,19 @@ pub(crate) struct Database {
 }
 
 impl Database {
-    /// Whether there is one in this folder.
+    /// Returns whether the directory contains a database.
     pub(crate) fn is_at(path: &Path) -> bool {
         path.join(FILE).is_file()
     }
 
-    /// Opens the database in a folder, or makes it.
+    /// Opens the database in a directory, or creates it.
     pub(crate) fn open(path: &Path, of: Of) -> Result<Self, StorageError> {
         leftovers::clear(path)?;
         let db = open_sled(path)?;
         let file_path = path.join(FILE);
         let file = File::open(&file_path).map_err(StorageError::io("open", &file_path))?;
-        // sled has just written a snapshot of its own and syncs the file, but not its name. Without it
-        // a log whose older segments were used again can't be recovered: all of it would be gone.
+        // sled has just written its own snapshot and synced the file, but not the directory entry. Without that
+        // snapshot, a sled log whose older segments were reused cannot be recovered, and all data would be lost.
         let settings = path.join(SETTINGS);
         let synced = File::open(&settings).and_then(|file| file.sync_all());
         synced.map_err(StorageError::io("sync", &settings))?;
@@ -62,24 +61,24 @@ impl Database {
         Ok(Self { db, of, file: Arc::new(file), path: path.into() })
     }
 
-    /// Makes the names of a new database durable.
+    /// Makes the directory entries of a new database durable.
     pub(crate) fn sync_names(&self, folder: &Folder) -> Result<(), StorageError> {
         files::sync_folder(&self.path)?;
         files::sync_folder(folder.path())
     }
 
-    /// Opens a table, or makes it.
+    /// Opens a table, or creates it.
     pub(crate) fn table(&self, name: impl AsRef<[u8]>) -> Result<Table, StorageError> {
         let tree = table::asked_to_read("open a table", || self.db.open_tree(name))?;
         Ok(Table::new(tree, self.of))
     }
 
-    /// The names of all tables.
+    /// Returns the names of all tables.
     pub(crate) fn table_names(&self) -> Vec<sled::IVec> {
         self.db.tree_names()
     }
 
-    /// Removes a table and all that is in it.
+    /// Removes a table and its contents.
     pub(crate) fn drop_table(&self, name: impl AsRef<[u8]>) -> Result<(), StorageError> {
         table::asked_to_write("drop a table", || self.db.drop_tree(name))?;
         Ok(())
@@ -92,7 +91,7 @@ impl Database {
         self.refuse_blobs()
     }
 
-    /// sled's files for large values are never synced: nothing may be in them.
+    /// Fails if sled has stored any large value in a blob file, because it never syncs those.
     pub(crate) fn refuse_blobs(&self) -> Result<(), StorageError> {
         let path = self.path.join("blobs");
         match fs::read_dir(&path).map(|mut files| files.next().is_none()) {
@@ -104,17 +103,17 @@ impl Database {
     }
 }
 
-/// A panic is damage, as where [`crate::table`] reads.
+/// Opens sled. A panic is treated as corruption, as for reads in [`crate::table`].
 fn open_sled(path: &Path) -> Result<Db, StorageError> {
     let open = || {
-        // No flush by itself: only the writer decides when, and it syncs afterwards.
+        // Disable background flushes: only the writer flushes, and it syncs afterwards.
         sled::Config::new().path(path).flush_every_ms(None).cache_capacity(CACHE_BYTES).open()
     };
     let deadline = Instant::now() + LOCK_PATIENCE;
     loop {
         match std::panic::catch_unwind(open) {
             Ok(Ok(db)) => return Ok(db),
-            // The folder's own lock is held here: a former owner is letting go.
+            // This process holds the data directory's lock, so the previous owner is about to release sled's.
             Ok(Err(source)) if is_locked(&source) && Instant::now() < deadline => {
                 thread::sleep(LOCK_PAUSE);
             }
@@ -123,14 +122,14 @@ fn open_sled(path: &Path) -> Result<Db, StorageError> {
                 return Err(error.in_database(path));
             }
             Err(_) => {
-                let text = format!("{} can't be recovered", path.display());
+                let text = format!("{} cannot be recovered", path.display());
                 return Err(StorageError::Corrupt(text));
             }
         }
     }
 }
 
-/// sled says so in words only.
+/// sled reports a lock conflict only in the error text.
 fn is_locked(error: &sled::Error) -> bool {
     matches!(error, sled::Error::Io(error) if error.to_string().contains("could not acquire lock"))
 }

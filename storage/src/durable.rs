@@ -1,15 +1,15 @@
-//! One writer for everything that has to be on the disk in order.
+//! A single writer thread with group commit, for all writes that must reach the disk in order.
 //!
-//! Callers queue writes; one thread takes whatever has gathered, hands it to the disk in one go, and
-//! then tells the waiters in the order of their writes. So a single `fdatasync` serves all that
-//! arrived during the previous one, and nobody waits for somebody else's lock. sled dictates the
-//! single thread too: its asynchronous flush deadlocks with several callers.
+//! Callers queue writes. The thread takes everything queued, commits it as one batch, and then notifies the waiters in
+//! the order of their writes. A single `fdatasync` therefore covers all writes that arrived during the previous one,
+//! and callers do not wait for each other's locks. sled also requires a single thread: its asynchronous flush deadlocks
+//! with several callers.
 //!
-//! The first error is final. The writes of that drain, all later ones and all waiters get it, and the
-//! thread ends: after a failed `fsync` nobody knows what is on the disk, and asking again may lie.
+//! The first error is fatal. The writes of that batch, all later writes and all waiters receive it, and the thread
+//! exits. After a failed `fsync` the contents of the disk are unknown, and a retry may falsely succeed.
 //!
-//! *Lazy* writes wait for no disk and have no waiter: they ride along with the next drain, or are
-//! written after [`LAZY_WAIT`] if none comes. Only the newest one is kept.
+//! *Lazy* writes have no waiter. They are added to the next batch, or written after [`LAZY_WAIT`] if there is none.
+//! Only the newest one is kept.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -21,31 +21,31 @@ use parking_lot::{Condvar, Mutex};
 
 use crate::error::StorageError;
 
-/// Writes in the queue; one more waits until there is room, which slows down who asks.
+/// Capacity of the write queue. Callers block while it is full, which provides backpressure.
 const QUEUE_MAX: usize = 8192;
-/// How long a lazy write may stay in memory on an idle node.
+/// Maximum time that a lazy write stays in memory on an idle node.
 const LAZY_WAIT: Duration = Duration::from_millis(200);
 
-/// Called by the writer thread once a write is durable, or will never be.
+/// Callback that the writer thread calls once a write is durable or has failed.
 pub type Done = Box<dyn FnOnce(Result<(), StorageError>) + Send>;
 
-/// Who brings writes to the disk.
+/// The storage backend to which the writer commits.
 pub(crate) trait Disk: Send + 'static {
-    /// One thing to be written.
+    /// A single write.
     type Write: Send;
 
-    /// Writes all of it in order and returns when it is durable.
+    /// Writes a batch in order and returns once it is durable.
     fn commit(&mut self, writes: Vec<Self::Write>) -> Result<(), StorageError>;
 
-    /// Called once at an orderly end, after everything was committed.
+    /// Called once on a clean shutdown, after everything has been committed.
     fn close(&mut self) {}
 }
 
 struct Queue<W> {
     waiting: VecDeque<(W, Option<Done>)>,
     lazy: Option<W>,
-    /// The writer sleeps until it is woken. After each commit it first sleeps for as long as a lazy write may wait, as
-    /// one mostly follows: that one need not wake it.
+    /// Whether the writer is waiting without a timeout, and must be woken for a lazy write. After each commit it first
+    /// waits with the lazy write timeout, because a lazy write usually follows and then need not wake it.
     sleeps_soundly: bool,
     closed: bool,
     failed: Option<StorageError>,
@@ -53,13 +53,13 @@ struct Queue<W> {
 
 struct Shared<W> {
     queue: Mutex<Queue<W>>,
-    /// Something was queued, or the queue was closed.
+    /// Notified when a write is queued or the queue is closed.
     filled: Condvar,
-    /// The queue was taken.
+    /// Notified when the writer has drained the queue.
     taken: Condvar,
 }
 
-/// The sending side of the writer. Dropping it writes what is queued and ends the thread.
+/// Handle to the writer thread. Dropping it commits the queued writes and stops the thread.
 pub(crate) struct Durable<W> {
     shared: Arc<Shared<W>>,
     thread: Option<JoinHandle<()>>,
@@ -85,11 +85,11 @@ impl<W: Send + 'static> Durable<W> {
                 let shared = Arc::clone(&shared);
                 move || write_until_closed(&shared, disk)
             })
-            .map_err(|error| StorageError::Stopped(format!("no thread to write with: {error}")))?;
+            .map_err(|error| StorageError::Stopped(format!("cannot start the writer thread: {error}")))?;
         Ok(Self { shared, thread: Some(thread) })
     }
 
-    /// Queues a write. `done` is called when it is durable; without one nobody is told.
+    /// Queues a write. `done`, if given, is called once the write is durable or has failed.
     pub(crate) fn push(&self, write: W, done: Option<Done>) -> Result<(), StorageError> {
         let mut queue = self.shared.queue.lock();
         while queue.waiting.len() >= QUEUE_MAX && queue.failed.is_none() {
@@ -104,12 +104,12 @@ impl<W: Send + 'static> Durable<W> {
         Ok(())
     }
 
-    /// Why nothing more is written.
+    /// Returns the error that stopped the writer, if any.
     pub(crate) fn failed(&self) -> Option<StorageError> {
         self.shared.queue.lock().failed.clone()
     }
 
-    /// Replaces the lazy write. It will not be durable before the writes queued until now.
+    /// Replaces the lazy write. It becomes durable no earlier than the writes queued so far.
     pub(crate) fn set_lazy(&self, write: W) -> Result<(), StorageError> {
         let mut queue = self.shared.queue.lock();
         if let Some(error) = &queue.failed {
@@ -130,9 +130,9 @@ impl<W> Drop for Durable<W> {
         self.shared.queue.lock().closed = true;
         self.shared.filled.notify_one();
         let Some(thread) = self.thread.take() else { return };
-        // A callback may own the last handle; the thread can't wait for itself.
+        // A callback may own the last handle, and the thread cannot join itself.
         if thread.thread().id() != thread::current().id() && thread.join().is_err() {
-            tracing::error!("the log writer panicked");
+            tracing::error!("the Raft log writer panicked");
         }
     }
 }
@@ -150,11 +150,11 @@ fn write_until_closed<D: Disk>(shared: &Shared<D::Write>, mut disk: D) {
             waiters.extend(done);
         }
         writes.extend(lazy);
-        // sled panics on some errors; a writer that vanished would leave its waiters waiting.
+        // sled panics on some errors. If the writer died, its waiters would wait forever.
         let result = catch_unwind(AssertUnwindSafe(|| disk.commit(writes)))
             .unwrap_or_else(|_| Err(StorageError::Stopped("the writer panicked".into())));
         if let Err(error) = &result {
-            tracing::error!(%error, "the disk failed, nothing more is written");
+            tracing::error!(%error, "disk write failed; no further writes are possible");
             let mut queue = shared.queue.lock();
             queue.failed = Some(error.clone());
             waiters.extend(queue.waiting.drain(..).filter_map(|(_, done)| done));
@@ -174,7 +174,7 @@ fn write_until_closed<D: Disk>(shared: &Shared<D::Write>, mut disk: D) {
 
 type Drained<W> = (VecDeque<(W, Option<Done>)>, Option<W>);
 
-/// Waits for work; `None` when closed and empty.
+/// Waits for writes and takes them all. Returns `None` once the queue is closed and empty.
 fn take<W>(shared: &Shared<W>) -> Option<Drained<W>> {
     let mut queue = shared.queue.lock();
     while queue.waiting.is_empty() && !queue.closed {
@@ -266,7 +266,7 @@ mod tests {
         let error = durable.push(3, None).unwrap_err();
         assert!(error.to_string().contains("made up"), "{error}");
         assert!(durable.set_lazy(4).is_err());
-        assert!(writes.recv().is_err(), "the disk was asked once");
+        assert!(writes.recv().is_err(), "there is only one commit");
     }
 
     #[test]

@@ -1,7 +1,7 @@
-//! What can go wrong with a disk, in terms of what an operator has to do about it.
+//! Storage errors, classified by what an operator must do about them.
 //!
-//! Nothing here may be retried by the process that saw it, except [`StorageError::InUse`], which
-//! ends when the other process does. A refusal of the machine is never one of these.
+//! The process that sees one must not retry, except after [`StorageError::InUse`], which clears when the other process
+//! exits. Rejections by the state machine are never storage errors.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -9,127 +9,127 @@ use std::sync::Arc;
 
 use crate::undertaking::Undertaking;
 
-/// Why bytes could not be read or made durable. Cloneable: one failed flush has many waiters.
+/// Error returned when data cannot be read or made durable. It is `Clone` because one failed flush has many waiters.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StorageError {
-    /// Another process has the folder open. Stop it, or use another folder.
-    #[error("the data folder {path} is in use by another process")]
+    /// Another process has the directory open. Stop it, or use another directory.
+    #[error("the data directory {path} is in use by another process")]
     InUse {
-        /// Which folder.
+        /// The data directory.
         path: PathBuf,
     },
-    /// The folder was not made by this server, or its header is damaged.
-    #[error("{path} is not a data folder of this server: {why}")]
+    /// The directory was not created by this server, or its header is corrupt.
+    #[error("{path} is not a data directory of this server: {why}")]
     Foreign {
-        /// Which folder.
+        /// The directory.
         path: PathBuf,
-        /// What was found.
+        /// The reason why it was not recognised.
         why: String,
     },
-    /// The folder was written by a newer version of this server.
-    #[error("the data folder {path} has format {found}, this version knows formats up to {known}")]
+    /// The directory was written by a newer version of this server.
+    #[error("the data directory {path} has format {found}, but this version supports formats up to {known}")]
     Newer {
-        /// Which folder.
+        /// The data directory.
         path: PathBuf,
-        /// Its format.
+        /// The directory's format.
         found: u32,
-        /// The newest format known here.
+        /// The newest supported format.
         known: u32,
     },
-    /// A tool died while it worked on the folder.
-    #[error("a {what} of the data folder {path} was begun and not finished")]
+    /// An offline operation on the directory was interrupted.
+    #[error("a {what} of the data directory {path} was started but not finished")]
     Unfinished {
-        /// Which folder.
+        /// The data directory.
         path: PathBuf,
-        /// What was begun.
+        /// The interrupted operation.
         what: Undertaking,
     },
-    /// A folder that must be new is not.
-    #[error("the data folder {path} is not empty")]
+    /// The operation requires an empty directory.
+    #[error("the data directory {path} is not empty")]
     NotEmpty {
-        /// Which folder.
+        /// The data directory.
         path: PathBuf,
     },
-    /// The folder belongs to another node id. A node id and its folder belong together for ever.
-    #[error("the data folder {path} belongs to node {owner}, not to node {asked}")]
+    /// The directory belongs to another node id. A data directory is permanently bound to one node id.
+    #[error("the data directory {path} belongs to node {owner}, not to node {asked}")]
     OtherNode {
-        /// Which folder.
+        /// The data directory.
         path: PathBuf,
-        /// Whose it is.
+        /// The id of the node that owns it.
         owner: u64,
-        /// Who wanted it.
+        /// The id of the node that tried to open it.
         asked: u64,
     },
-    /// Stored bytes are not what was written. The folder must not be used any more.
-    #[error("the data folder is damaged: {0}")]
+    /// The stored data is corrupt. The directory must not be used again.
+    #[error("the data directory is damaged: {0}")]
     Corrupt(String),
-    /// sled put a value into a file that it never syncs; what was acknowledged might not be there.
-    #[error("{path} is not empty: sled keeps values there that it never syncs")]
+    /// sled stored a value in a file that it never syncs, so acknowledged data might be lost.
+    #[error("{path} is not empty: sled never syncs the values that it stores there")]
     Unsynced {
-        /// The folder of such values.
+        /// sled's blob directory.
         path: PathBuf,
     },
-    /// The system refused a read or a write, or did not confirm it.
+    /// A read, write or sync failed in the operating system.
     #[error("cannot {doing} {path}: {source}")]
     Io {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// With which file.
+        /// The file concerned.
         path: PathBuf,
-        /// What the system said.
+        /// The operating system's error.
         source: Arc<io::Error>,
     },
-    /// The database refused a read or a write.
+    /// A database read or write failed.
     #[error("cannot {doing}: {source}")]
     Database {
-        /// What was being done.
+        /// The operation that failed.
         doing: &'static str,
-        /// What the database said.
+        /// The database's error.
         source: sled::Error,
     },
-    /// The writer has stopped, by an earlier error or because the store was closed. Nothing was written.
+    /// The writer has stopped, after an earlier error or because the store was closed. Nothing was written.
     #[error("the store has stopped: {0}")]
     Stopped(String),
 }
 
 impl StorageError {
-    /// What to do about it, for whoever is woken by it.
+    /// Returns advice for the operator on how to resolve the error.
     pub fn advice(&self) -> &'static str {
         match self {
-            Self::InUse { .. } => "stop the other process, or use another folder",
+            Self::InUse { .. } => "stop the other process, or use another directory",
             Self::Foreign { .. } => {
-                "name the folder of this node, or an empty one for a node that never ran; \
-                 nothing in it was changed"
+                "use this node's data directory, or an empty directory for a new node; nothing in it was changed"
             }
             Self::Newer { .. } => "start the version that wrote it, or a newer one",
-            Self::OtherNode { .. } => "name the folder of this node, or start it under its own id",
+            Self::OtherNode { .. } => "use this node's data directory, or start the node with the id that the directory belongs to",
             Self::Unfinished { what: Undertaking::Recovery, .. } => {
                 "run `serverv2 cluster recover` on it again"
             }
             Self::Unfinished { what: Undertaking::Restore, .. } => {
-                "remove it, and restore the backup again"
+                "delete the directory, and restore the backup again"
             }
             Self::NotEmpty { .. } => {
-                "name a folder that is empty or not there; nothing was changed"
+                "use a directory that is empty or does not exist; nothing was changed"
             }
             Self::Corrupt(_) => {
-                "do not start it again on this folder: keep a copy of it, and check the disk. A lone \
-                 node: restore the whole folder from a backup. A node of a cluster: the others have all \
-                 that was acknowledged; leave it stopped, and never give it an older copy of its folder"
+                "do not restart the node with this directory: keep a copy of it, and check the disk. For a single \
+                 node, restore the whole directory from a backup. In a cluster, the other nodes have all \
+                 acknowledged data: leave this node stopped, and never start it with an older copy of its \
+                 directory"
             }
             Self::Unsynced { .. } | Self::Io { .. } | Self::Database { .. } | Self::Stopped(_) => {
-                "check the disk and its free space, then start it again; what was acknowledged is on it"
+                "check the disk and its free space, then restart the node; all acknowledged data is on the disk"
             }
         }
     }
 
-    /// Adapts a closure for `map_err`.
+    /// Returns a closure for `map_err` that wraps an I/O error.
     pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         let path = path.to_path_buf();
         move |source| Self::Io { doing, path, source: Arc::new(source) }
     }
 
-    /// Says which database is damaged.
+    /// Adds the database's path to a corruption error.
     pub(crate) fn in_database(self, path: &Path) -> Self {
         match self {
             Self::Corrupt(why) => Self::Corrupt(format!("{}: {why}", path.display())),
@@ -137,11 +137,11 @@ impl StorageError {
         }
     }
 
-    /// Adapts a closure for `map_err`.
+    /// Returns a closure for `map_err` that wraps a sled error.
     pub(crate) fn database(doing: &'static str) -> impl FnOnce(sled::Error) -> Self {
         move |source| match source {
             sled::Error::Corruption { .. } => {
-                Self::Corrupt(format!("cannot {doing}: its bytes are not what was written"))
+                Self::Corrupt(format!("cannot {doing}: the stored data is corrupt"))
             }
             source => Self::Database { doing, source },
         }

@@ -1,4 +1,4 @@
-//! Small files that are either the old or the new ones, whenever the power goes.
+//! File helpers that are safe against power loss: a small file is replaced atomically and durably.
 
 use std::fs::{self, File};
 use std::io::{Read, Write};
@@ -6,13 +6,12 @@ use std::path::Path;
 
 use crate::error::StorageError;
 
-/// Replaces a small file: a temporary one is written and synced, takes the name, and the folder's
-/// list of names is synced too.
+/// Replaces a small file atomically: writes and syncs a temporary file, renames it, and syncs the directory.
 pub(crate) fn replace(path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     replace_by(&path.with_extension("tmp"), path, bytes)
 }
 
-/// The same with a temporary file of this name in the same folder.
+/// Like [`replace`], with the given temporary file, which must be in the same directory.
 pub(crate) fn replace_by(temporary: &Path, path: &Path, bytes: &[u8]) -> Result<(), StorageError> {
     let mut file = File::create(temporary).map_err(StorageError::io("create", temporary))?;
     file.write_all(bytes).map_err(StorageError::io("write", temporary))?;
@@ -21,13 +20,13 @@ pub(crate) fn replace_by(temporary: &Path, path: &Path, bytes: &[u8]) -> Result<
     sync_folder(path.parent().unwrap_or_else(|| Path::new(".")))
 }
 
-/// Makes creations, renames and removals inside a folder durable.
+/// Makes creations, renames and removals inside a directory durable.
 pub(crate) fn sync_folder(path: &Path) -> Result<(), StorageError> {
     let folder = File::open(path).map_err(StorageError::io("open", path))?;
     folder.sync_all().map_err(StorageError::io("sync", path))
 }
 
-/// Creates a folder, and the ones above it, so that it survives a power cut.
+/// Durably creates a directory and its missing parents.
 pub(crate) fn create_folder(path: &Path) -> Result<(), StorageError> {
     if path.is_dir() {
         return Ok(());
@@ -44,8 +43,8 @@ pub(crate) fn create_folder(path: &Path) -> Result<(), StorageError> {
     }
 }
 
-/// Reads a file that is expected to be small; `None` if there is none. A larger one is cut, which
-/// its checksum will tell.
+/// Reads a file that is expected to be small. Returns `None` if it does not exist. A larger file is truncated to
+/// `bytes_max`, which its checksum then reveals.
 pub(crate) fn read_small(path: &Path, bytes_max: u64) -> Result<Option<Vec<u8>>, StorageError> {
     let file = match File::open(path) {
         Ok(file) => file,

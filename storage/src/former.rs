@@ -1,10 +1,11 @@
-//! The log of a data folder of format 1, which was a sled database: it is read once, into the files of today.
+//! Migrates the Raft log of a format 1 data directory, a sled database, to the current WAL files.
 //!
-//! Until the header names the new format, the former log counts, and whatever is in the new files is made again. From
-//! then on the former one is a leftover. So it may end at any moment, and the next start goes on.
+//! Until the header records the new format, the old log is authoritative and the new files are rebuilt from it. After
+//! that, the old log is only a leftover. The migration can therefore be interrupted at any point, and the next start
+//! resumes it.
 //!
-//! Entries are cut into pieces there (`pieces.rs`), in a table for each 8192 indexes; each one's checksum goes on from
-//! the one before. All else is one value, the [`Tail`].
+//! In format 1, entries are split into pieces (`pieces.rs`), with one table per 8192 indexes. Each entry's checksum is
+//! chained to the previous one. All other metadata is in one value, the [`Tail`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -24,23 +25,23 @@ mod tail;
 
 use self::tail::Tail;
 
-/// Bytes of entries between two syncs.
+/// Bytes of entries to copy between syncs.
 const SYNC_BYTES: usize = 4 * 1024 * 1024;
-/// How often it is said how far that is.
+/// Interval between progress log lines.
 const TELL_EVERY: Duration = Duration::from_secs(2);
 
-/// Brings a folder to today's format, if it is not of it.
+/// Migrates a data directory to the current format, if necessary.
 pub(crate) fn migrate(folder: &mut Folder) -> Result<(), StorageError> {
     let path = folder.log_path();
     if folder.is_former() {
         let began = Instant::now();
         tracing::info!(
-            "the data folder is brought to format 2; earlier versions can't open it then"
+            "migrating the data directory to format 2; earlier versions will not be able to open it"
         );
         let entries = copy(folder)?;
         folder.set_current()?;
         let ms = began.elapsed().as_millis();
-        tracing::info!(entries, ms, "the data folder has format 2");
+        tracing::info!(entries, ms, "migrated the data directory to format 2");
     }
     if path.exists() {
         fs::remove_dir_all(&path).map_err(StorageError::io("remove", &path))?;
@@ -49,7 +50,7 @@ pub(crate) fn migrate(folder: &mut Folder) -> Result<(), StorageError> {
     Ok(())
 }
 
-/// Writes all of the former log into a new one; gives the count of its entries.
+/// Copies the old log into a new WAL and returns the number of entries.
 fn copy(folder: &Folder) -> Result<u64, StorageError> {
     let former = Former::open(folder)?;
     let Tail { number, boots, start, end, base, link, vote, committed, purged } = former.tail;
@@ -67,7 +68,7 @@ fn copy(folder: &Folder) -> Result<u64, StorageError> {
             unsynced = 0;
             if told.elapsed() >= TELL_EVERY {
                 let percent = 100 * (index - start) / (end - start);
-                tracing::info!(percent, "the log is brought to format 2");
+                tracing::info!(percent, "migrating the Raft log to format 2");
                 told = Instant::now();
             }
         }
@@ -96,12 +97,12 @@ impl Former {
         db.refuse_blobs()?;
         let meta = db.table(keys::META)?;
         if meta.get(keys::FOLDER)?.as_deref() != Some(&folder.id().0[..]) {
-            return Err(damaged("is cut off or belongs to another data folder"));
+            return Err(damaged("is truncated or belongs to another data directory"));
         }
-        let tail = meta.get(keys::TAIL)?.ok_or_else(|| damaged("does not say how far it goes"))?;
+        let tail = meta.get(keys::TAIL)?.ok_or_else(|| damaged("has no tail record"))?;
         let tail = Tail::decode(&tail)?;
         if tail.number < witness.number() {
-            return Err(damaged("has lost what was written last"));
+            return Err(damaged("has lost its most recent writes"));
         }
         let mut segments = BTreeMap::new();
         for name in db.table_names() {
@@ -113,7 +114,7 @@ impl Former {
     }
 }
 
-/// An entry behind the one with this link, and its own link.
+/// Reads the entry at `index`, given the previous entry's chained checksum. Returns the entry and its own checksum.
 fn entry(
     segments: &BTreeMap<u64, Table>,
     before: u32,
@@ -125,7 +126,7 @@ fn entry(
         Joined::Whole(bytes, link) => Ok((bytes, link)),
         Joined::Incomplete => Err(missing(index)),
         Joined::Damaged => {
-            Err(StorageError::Corrupt(format!("entry {index} is not what was written")))
+            Err(StorageError::Corrupt(format!("entry {index} is corrupt")))
         }
     }
 }

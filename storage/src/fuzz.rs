@@ -1,4 +1,4 @@
-//! Whatever a file can hold: no damage is handed out as what was written, none makes a reader panic.
+//! Fuzz tests for stored data: corruption is never returned as valid data, and never makes a reader panic.
 
 use std::fs;
 
@@ -11,7 +11,7 @@ use crate::pieces::{self, Joined, PIECE_BYTES_MAX};
 use crate::snapshot_store::SnapshotStore;
 use crate::{files, keys};
 
-/// Changes one bit; in an empty text nothing.
+/// Flips one bit. Does nothing to an empty slice.
 fn flip(bytes: &mut [u8], at: usize) {
     let bits = bytes.len() * 8;
     if bits > 0 {
@@ -19,7 +19,7 @@ fn flip(bytes: &mut [u8], at: usize) {
     }
 }
 
-/// What happens to the pieces of a value.
+/// A corruption of a value's pieces.
 #[derive(Clone, Debug)]
 enum Loss {
     Flip(usize, usize),
@@ -59,7 +59,7 @@ fn loss() -> impl Strategy<Value = Loss> {
     ]
 }
 
-/// The link of the value before.
+/// The chained checksum of the previous value.
 const BEFORE: u32 = 7;
 
 fn joined(pieces: &[Vec<u8>]) -> Joined {
@@ -80,7 +80,7 @@ proptest! {
         let whole = pieces.clone();
         loss.of(&mut pieces);
         match joined(&pieces) {
-            // An empty piece more is none; equal pieces may change places.
+            // An extra empty piece, or a swap of equal pieces, leaves the value intact.
             Joined::Whole(found, _) => prop_assert_eq!(found, value),
             Joined::Incomplete | Joined::Damaged => prop_assert_ne!(pieces, whole),
         }
@@ -107,7 +107,7 @@ proptest! {
     }
 }
 
-/// Reads the current snapshot of a folder.
+/// Reads the current snapshot of a data directory.
 fn served(folder: &Folder) -> Result<Option<Vec<u8>>, StorageError> {
     let current = SnapshotStore::open(folder)?.current();
     current.map(|file| file.read()).transpose()

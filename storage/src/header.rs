@@ -1,12 +1,13 @@
-//! The data folder itself: whose it is, which format it has, and that one process has it.
+//! The data directory: its header, which records the owning node and the format, and the lock that limits it to one
+//! process.
 //!
-//! A folder gets a random id when it is made. The id stands in the header and in the log database,
-//! so a header next to another folder's log is noticed, and so is a log that was deleted: a node
-//! that forgot its votes could vote twice.
+//! A directory gets a random id when it is created. The id is stored in both the header and the Raft log, so a log from
+//! another directory is detected, as is a deleted log. This matters because a node that has lost its votes could vote
+//! twice.
 //!
-//! Making a folder takes three durable steps: a header with `state=new`, the log database, a header
-//! with `state=ready`. A process that dies in between has acknowledged nothing, so the next one
-//! starts over; from `ready` on a missing log is an error for ever.
+//! Creating a directory takes three durable steps: a header with `state=new`, the Raft log, and a header with
+//! `state=ready`. A process that crashes in between has acknowledged nothing, so the next one starts over. Once the
+//! state is `ready`, a missing log is always an error.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions, TryLockError};
@@ -18,26 +19,26 @@ use crate::error::StorageError;
 use crate::files;
 use crate::undertaking::Undertaking;
 
-/// The newest format of a data folder that this code reads, and the one it writes.
+/// The data directory format that this code writes, and the newest that it reads.
 const FORMAT: u32 = 2;
-/// The first one: its log is a database ([`crate::former`]).
+/// The first format, in which the Raft log is a sled database ([`crate::former`]).
 const FORMER: u32 = 1;
 const MAGIC: &str = "serverv2-data";
 const HEADER: &str = "header";
 const HEADER_BYTES_MAX: u64 = 4096;
 const LOCK: &str = "lock";
-/// Where format 1 has its log.
+/// The directory of the Raft log in format 1.
 const LOG: &str = "log";
 const WAL: &str = "wal";
 const SNAPSHOTS: &str = "snapshots";
 const RECORDS: &str = "records";
 const WITNESS: &str = "witness";
-/// What may be there before the header is: files of an interrupted first start, and those that others keep beside
-/// the data.
+/// Files that may exist before the header does: those of an interrupted first start, and those that other components
+/// keep in the data directory.
 const BEFORE_HEADER: [&str; 7] =
     [LOCK, HEADER, "header.tmp", "unfinished.tmp", "control.sock", "jwt-secret", "jwt-secret.tmp"];
 
-/// The random name of a data folder.
+/// The random id of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FolderId(pub [u8; 16]);
 
@@ -61,7 +62,7 @@ struct Header {
     node: u64,
 }
 
-/// An open data folder. It stays locked until this is dropped.
+/// An open data directory. It stays locked until this is dropped.
 #[derive(Debug)]
 pub struct Folder {
     path: PathBuf,
@@ -70,23 +71,23 @@ pub struct Folder {
 }
 
 impl Folder {
-    /// Opens a folder for a node, or makes it if there is none or an empty one.
+    /// Opens a node's data directory, or initialises it if it is missing or empty.
     pub fn open(path: &Path, node: u64) -> Result<Self, StorageError> {
         Self::open_to(path, node, None)
     }
 
-    /// Opens a folder to do something with it that must be done wholly: until [`Self::finish`] nobody else
-    /// opens it. A restore makes the folder, so there may be none.
+    /// Opens a data directory for an offline operation that must run to completion. It cannot be opened normally until
+    /// [`Self::finish`]. For a restore, it must not be a data directory yet.
     pub fn begin(path: &Path, node: u64, what: Undertaking) -> Result<Self, StorageError> {
         Self::open_to(path, node, Some(what))
     }
 
-    /// What was begun with it is done.
+    /// Marks the offline operation as finished.
     pub fn finish(&self) -> Result<(), StorageError> {
         Undertaking::finish(&self.path)
     }
 
-    /// Whose folder this is; `None` if it is nobody's yet.
+    /// Returns the id of the node that owns the directory, or `None` if it has no header yet.
     pub fn owner(path: &Path) -> Result<Option<u64>, StorageError> {
         let header = files::read_small(&path.join(HEADER), HEADER_BYTES_MAX)?;
         header.map(|bytes| parse(path, &bytes).map(|header| header.node)).transpose()
@@ -103,7 +104,7 @@ impl Folder {
         }
         let lock = lock(path)?;
         refuse_unfinished(path, what)?;
-        // Read again: another process may have made the folder before this one got the lock.
+        // Read again: another process may have initialised the directory before this one got the lock.
         let header = match files::read_small(&path.join(HEADER), HEADER_BYTES_MAX)? {
             Some(bytes) => parse(path, &bytes)?,
             None => {
@@ -128,38 +129,38 @@ impl Folder {
         Ok(folder)
     }
 
-    /// The folder's random id.
+    /// Returns the directory's random id.
     pub fn id(&self) -> FolderId {
         self.header.folder
     }
 
-    /// The node whose folder it is.
+    /// Returns the id of the node that owns the directory.
     pub fn node(&self) -> u64 {
         self.header.node
     }
 
-    /// Where it is.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Whether its log was never made.
+    /// Returns whether the Raft log has not been created yet.
     pub(crate) fn is_new(&self) -> bool {
         self.header.state == State::New
     }
 
-    /// From here on a missing log is an error.
+    /// Marks the directory as ready. From now on, a missing Raft log is an error.
     pub(crate) fn set_ready(&mut self) -> Result<(), StorageError> {
         self.header.state = State::Ready;
         self.write_header()
     }
 
-    /// Whether its log is of a former format.
+    /// Returns whether the Raft log has an older format.
     pub(crate) fn is_former(&self) -> bool {
         self.header.format < FORMAT
     }
 
-    /// From here on its log is of today's format.
+    /// Records that the Raft log has the current format.
     pub(crate) fn set_current(&mut self) -> Result<(), StorageError> {
         self.header.format = FORMAT;
         self.write_header()
@@ -185,7 +186,7 @@ impl Folder {
         self.path.join(WITNESS)
     }
 
-    /// Removes snapshots and records, which somebody can make anew.
+    /// Removes the snapshots and records, for a caller that can rebuild them.
     pub fn discard_state(&self) -> Result<(), StorageError> {
         self.remove([self.snapshots_path(), self.records_path()])
     }
@@ -209,10 +210,10 @@ impl Folder {
     }
 }
 
-/// How long a lock may outlive its owner: a process that is being started by it, between `fork` and
-/// `exec`, holds it too.
+/// Timeout for acquiring a lock. A lock can briefly outlive its owner, because a child process also holds it between
+/// `fork` and `exec`.
 pub(crate) const LOCK_PATIENCE: Duration = Duration::from_secs(1);
-/// Pause between two looks at a lock.
+/// Delay between attempts to acquire a lock.
 pub(crate) const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 fn lock(path: &Path) -> Result<File, StorageError> {
@@ -236,7 +237,7 @@ fn lock(path: &Path) -> Result<File, StorageError> {
     }
 }
 
-/// What a tool has begun, only the same tool may go on with.
+/// Fails if an offline operation is unfinished. Only a recovery can be resumed, by another recovery.
 fn refuse_unfinished(path: &Path, by: Option<Undertaking>) -> Result<(), StorageError> {
     match (Undertaking::found_in(path)?, by) {
         (None, _) | (Some(Undertaking::Recovery), Some(Undertaking::Recovery)) => Ok(()),
@@ -244,23 +245,23 @@ fn refuse_unfinished(path: &Path, by: Option<Undertaking>) -> Result<(), Storage
     }
 }
 
-/// A folder without a header may hold only what an interrupted first start leaves behind, and what is in a
-/// volume that nobody has used.
+/// Checks that a directory without a header holds only the leftovers of an interrupted first start and the system files
+/// of an unused volume.
 fn refuse_foreign_files(path: &Path) -> Result<(), StorageError> {
     for item in fs::read_dir(path).map_err(StorageError::io("list", path))? {
         let name = item.map_err(StorageError::io("list", path))?.file_name();
         let is_known =
             name.to_str().is_some_and(|name| BEFORE_HEADER.contains(&name) || is_systems(name));
         if !is_known {
-            let why = format!("it has no header but holds {}", name.to_string_lossy());
+            let why = format!("it has no header but contains {}", name.to_string_lossy());
             return Err(StorageError::Foreign { path: path.into(), why });
         }
     }
     Ok(())
 }
 
-/// Whether a file system, a desktop or a platform puts it into a volume by itself. All of them hide such things by
-/// a dot, but for some. Nothing of ours has such a name, so they stay as they are.
+/// Returns whether this is a name that a file system, desktop or platform creates in a volume by itself. Most such
+/// names start with a dot. None of our files has one, so they are left alone.
 fn is_systems(name: &str) -> bool {
     const OTHERS: [&str; 11] = [
         "lost+found",
@@ -297,9 +298,9 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Header, StorageError> {
         return Err(foreign("its header does not start with the server's name"));
     }
     let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix('=');
-    // The format is read before anything that a newer format may have changed.
+    // Read the format first, because a newer format may have changed the rest.
     let format = field("format").and_then(|text| text.parse().ok());
-    let format: u32 = format.ok_or_else(|| foreign("its header names no format"))?;
+    let format: u32 = format.ok_or_else(|| foreign("its header has no format version"))?;
     if format > FORMAT {
         return Err(StorageError::Newer { path: path.into(), found: format, known: FORMAT });
     }
@@ -314,7 +315,7 @@ fn parse(path: &Path, bytes: &[u8]) -> Result<Header, StorageError> {
         Some(Header { format, state, folder, node })
     })();
     match header {
-        // Printing is exact, so equal text means that the checksum holds too.
+        // The encoding is canonical, so equal text also verifies the checksum.
         Some(header) if format >= FORMER && print(&header) == text => Ok(header),
         Some(_) | None => Err(foreign("its header is damaged")),
     }
@@ -415,7 +416,7 @@ mod tests {
             Folder::open_to(dir.path(), 1, what).unwrap();
             assert!(own.iter().all(|name| dir.path().join(name).is_dir()));
         }
-        // Part of a data folder whose header is gone is no new one.
+        // The remains of a data directory without its header are not treated as a new one.
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("lost+found")).unwrap();
         fs::create_dir(dir.path().join(LOG)).unwrap();
@@ -430,7 +431,7 @@ mod tests {
         let whole = fs::read(&path).unwrap();
         for length in 0..whole.len() {
             fs::write(&path, &whole[..length]).unwrap();
-            assert!(Folder::open(dir.path(), 1).is_err(), "cut to {length}");
+            assert!(Folder::open(dir.path(), 1).is_err(), "truncated to {length}");
         }
         for at in 0..whole.len() {
             let mut changed = whole.clone();

@@ -1,62 +1,61 @@
-//! How long something took and how large something was, counted by size: for whoever watches the disk, read
-//! at any time.
+//! Lock-free histograms of durations and sizes, for storage metrics.
 //!
-//! Adding a value is two atomic adds, so that it may stand on a hot path. A reader that comes between
-//! the two sees a sum that is one value behind.
+//! Recording a value takes two atomic additions, so it is suitable for hot paths. A read between the two sees a sum
+//! that is one value behind.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Upper bounds of durations, microseconds.
+/// Upper bounds of the duration buckets, in microseconds.
 const BOUNDS_US: [u64; 15] = [
     100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
     1_000_000, 2_500_000, 5_000_000,
 ];
 
-/// Upper bounds of entries, bytes: 256 KiB is the largest, and above 240 KiB it had no room for one more
-/// of the largest teams.
+/// Upper bounds of the entry size buckets, in bytes. 256 KiB is the maximum, and an entry above 240 KiB has no room for
+/// another team of the maximum size.
 const BOUNDS_BYTES: [u64; 9] =
     [256, 1 << 10, 4 << 10, 16 << 10, 32 << 10, 64 << 10, 128 << 10, 240 << 10, 256 << 10];
 
-/// What was counted until some moment.
+/// A snapshot of a histogram.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistogramCounts {
-    /// Upper bound of each bucket and how many values lie in it alone, smallest first.
+    /// Each bucket's upper bound and its non-cumulative count, in ascending order.
     pub buckets: Vec<(u64, u64)>,
-    /// How many are above the last bound.
+    /// Number of values above the last bound.
     pub above: u64,
-    /// All of them together.
+    /// Sum of all values.
     pub sum: u64,
 }
 
-/// Durations of one kind of work, counted in microseconds.
+/// A histogram of durations, in microseconds.
 #[derive(Debug, Default)]
 pub struct Durations(Histogram<{ BOUNDS_US.len() }>);
 
 impl Durations {
-    /// One more.
+    /// Records a duration.
     pub fn add(&self, duration: Duration) {
         let us = u64::try_from(duration.as_micros()).unwrap_or(u64::MAX);
         self.0.add(&BOUNDS_US, us);
     }
 
-    /// All until now, in microseconds.
+    /// Returns the current counts, in microseconds.
     pub fn read(&self) -> HistogramCounts {
         self.0.read(&BOUNDS_US)
     }
 }
 
-/// Sizes of one kind of entries, counted in bytes.
+/// A histogram of entry sizes, in bytes.
 #[derive(Debug, Default)]
 pub struct Sizes(Histogram<{ BOUNDS_BYTES.len() }>);
 
 impl Sizes {
-    /// One more.
+    /// Records a size.
     pub fn add(&self, bytes: usize) {
         self.0.add(&BOUNDS_BYTES, bytes as u64);
     }
 
-    /// All until now, in bytes.
+    /// Returns the current counts, in bytes.
     pub fn read(&self) -> HistogramCounts {
         self.0.read(&BOUNDS_BYTES)
     }

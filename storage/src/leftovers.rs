@@ -1,13 +1,13 @@
-//! What sled leaves in its folder where it was killed, or refused by a full disk, while it opened a database.
+//! Cleans up the files that sled leaves if it is killed, or the disk is full, while it opens a database.
 //!
-//! It begins by bringing its table of pages up to date: it writes `snap.<position>.generating`, syncs it, gives it
-//! its name without the ending, and removes the one before. If it does not come so far, the next start takes the
-//! unfinished file for the newest table, finds it cut short, and calls the database corrupt. Nothing is lost: the
-//! table before is there, and so is the log that the new one was made from. A table under its own name was
-//! synced before it got it, so damage to one of those is damage.
+//! On opening, sled updates its page table: it writes `snap.<position>.generating`, syncs it, renames it to drop the
+//! suffix, and removes the previous one. If that is interrupted, the next start mistakes the unfinished file for the
+//! newest page table, finds it truncated, and reports the database as corrupt. No data is lost: the previous page table
+//! still exists, as does the sled log from which the new one was built. A page table with its final name was synced
+//! before the rename, so corruption of one of those is real.
 //!
-//! Its other files need nothing. A `conf` that was cut short belongs to a database that was never used, and is made
-//! anew with it; values in `blobs` are refused anyway (`database.rs`); the end of `db` is what it recovers.
+//! sled's other files need no cleanup. A truncated `conf` belongs to a database that was never used, and is recreated
+//! with it. Values in `blobs` are rejected anyway (`database.rs`). sled recovers the end of `db` itself.
 
 use std::fs;
 use std::path::Path;
@@ -17,12 +17,12 @@ use crate::files;
 
 const TABLE: &str = "snap.";
 const UNFINISHED: &str = ".generating";
-/// A copy gets its name from this one. sled must not take it for a table.
+/// Name of the temporary file for a copy. sled must not mistake it for a page table.
 const COPY: &str = "table.tmp";
-/// Behind a table: its length, u64, and its checksum, u32.
+/// Size of a page table's trailer: its length (u64) and its checksum (u32).
 const TRAILER_BYTES: usize = 12;
 
-/// Finishes what is whole and removes what is not. The database must not be open.
+/// Gives complete page tables their final name, and removes incomplete ones. The database must not be open.
 pub(crate) fn clear(folder: &Path) -> Result<(), StorageError> {
     let items = match fs::read_dir(folder) {
         Ok(items) => items,
@@ -40,13 +40,14 @@ pub(crate) fn clear(folder: &Path) -> Result<(), StorageError> {
         let named = folder.join(name);
         let is_finished = is_whole(&bytes) && !named.exists();
         if is_finished {
-            // A copy, because the system may have refused to sync the file and say nothing the next time. An
-            // earlier version may have gone on from it, and the table before may be too old by now.
+            // Copy instead of renaming, because the file's sync may have failed, and a second sync would not report
+            // that. The file cannot just be removed: an earlier version may have continued from it, so the previous
+            // page table may be too old.
             files::replace_by(&folder.join(COPY), &named, &bytes)?;
         }
         fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;
         files::sync_folder(folder)?;
-        tracing::warn!(file = %path.display(), is_finished, "an unfinished table of pages was cleared up");
+        tracing::warn!(file = %path.display(), is_finished, "cleaned up an unfinished sled page table");
     }
     Ok(())
 }
@@ -66,7 +67,7 @@ mod tests {
     use crate::database::Database;
     use crate::table::Of;
 
-    /// Opens the database, adds one key more, and says how many there are.
+    /// Opens the database, adds a key, and returns the number of keys that it had before.
     fn opened(folder: &Path) -> Result<usize, StorageError> {
         let db = Database::open(folder, Of::Log)?;
         let table = db.table("t")?;
@@ -76,7 +77,7 @@ mod tests {
         Ok(count)
     }
 
-    /// The newest table of pages.
+    /// Returns the path of the newest page table.
     fn newest(folder: &Path) -> PathBuf {
         let items = fs::read_dir(folder).unwrap().map(|item| item.unwrap().path());
         items
@@ -94,7 +95,7 @@ mod tests {
     #[test]
     fn a_table_that_was_being_written_costs_nothing_whatever_is_there_of_it() {
         let dir = tempfile::tempdir().unwrap();
-        // Only a start that finds something writes one.
+        // sled writes a page table only when it opens a non-empty database.
         assert_eq!((opened(dir.path()).unwrap(), opened(dir.path()).unwrap()), (0, 1));
         let mut count = 2;
         let whole = fs::read(newest(dir.path())).unwrap();

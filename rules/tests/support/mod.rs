@@ -1,6 +1,6 @@
 //! A battle that tests drive call by call.
 
-#![allow(dead_code, reason = "each test program uses a part of it")]
+#![allow(dead_code, reason = "each test binary uses only part of this module")]
 
 use std::sync::Arc;
 
@@ -38,7 +38,7 @@ pub(crate) fn raw(value: &Json) -> Box<RawValue> {
     to_raw_value(value).unwrap()
 }
 
-/// Asks as the server does.
+/// A test battle that calls the rules as the server does.
 pub(crate) struct Battle {
     pub(crate) desk: Desk,
     pub(crate) views: Vec<Viewer>,
@@ -77,7 +77,7 @@ impl Battle {
         self.ask(&Order::Choose { seat: 0, choice: &raw(&choice.into()) })
     }
 
-    /// What `checkTeam` says.
+    /// Returns the reason why `checkTeam` rejects the team, if it does.
     pub(crate) fn refusal(&mut self, team: &Json) -> Option<String> {
         let rule_set = raw(&json!({"id": "blitz", "settings": {}}));
         self.ask(&Order::Team { team: &raw(team), rule_set: &rule_set }).unwrap().refused

@@ -1,35 +1,36 @@
-//! What a log of format 1 says of itself: one value, written last in every commit. What it does not count is a leftover.
+//! The metadata of a format 1 log: one value, written last in every commit. Any data that it does not cover is a
+//! leftover.
 
 use crate::error::StorageError;
 use crate::log_store::Purged;
 use crate::values::{self, u32_of, u64_of};
 
-/// See the module's text.
+/// The tail record of a format 1 log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Tail {
-    /// Counts the values that this one followed.
+    /// Sequence number of this record.
     pub(super) number: u64,
-    /// How often the folder was opened.
+    /// Number of times that the data directory was opened.
     pub(super) boots: u64,
-    /// The first index that can be read.
+    /// The first readable index.
     pub(super) start: u64,
-    /// Behind the last one.
+    /// One past the last index.
     pub(super) end: u64,
-    /// The link of the entry before the first one.
+    /// The chained checksum of the entry before the first one.
     pub(super) base: u32,
-    /// The link of the last entry; that of the base if there is none.
+    /// The chained checksum of the last entry, or `base` if there are no entries.
     pub(super) link: u32,
     /// The last vote.
     pub(super) vote: Option<Vec<u8>>,
-    /// How far entries are known to be committed.
+    /// The last log id known to be committed.
     pub(super) committed: Option<Vec<u8>>,
-    /// How far the log is gone.
+    /// The position up to which the log was purged.
     pub(super) purged: Option<Purged>,
 }
 
 impl Tail {
     pub(super) fn decode(bytes: &[u8]) -> Result<Self, StorageError> {
-        let damaged = || StorageError::Corrupt("what the log says of itself can't be read".into());
+        let damaged = || StorageError::Corrupt("the Raft log's tail record is unreadable".into());
         Self::parse(bytes).ok_or_else(damaged)
     }
 

@@ -1,4 +1,4 @@
-//! Folders of format 1, as the released versions wrote them, and what a death in the middle leaves of their change.
+//! Tests of the migration from format 1, as released versions wrote it, including crashes during the migration.
 
 use std::path::Path;
 
@@ -25,7 +25,7 @@ impl Record for Line {
     }
 }
 
-/// Small entries, some of many pieces.
+/// Returns a test entry. Most are small, and some span many pieces.
 fn line(index: u64) -> Line {
     Line(index, vec![index as u8; [20, 300, 24_000][(index % 3) as usize]])
 }
@@ -36,7 +36,7 @@ fn purged() -> Purged {
     Purged { index: ENTRIES.start - 1, about: b"about".to_vec() }
 }
 
-/// Writes a folder as version 5f1cf36 does.
+/// Writes a data directory as version 5f1cf36 does.
 fn write(path: &Path) {
     let mut folder = Folder::open(path, 1).unwrap();
     let mut witness = Witness::open(&folder).unwrap();
@@ -77,7 +77,7 @@ fn is_whole(path: &Path, boots: u64) {
     assert_eq!(log.vote().unwrap(), b"vote");
     assert_eq!(log.committed().unwrap(), b"committed");
     assert_eq!((log.purged(), log.boots()), (Some(purged()), boots));
-    assert!(!path.join("log").exists(), "what nobody needs is gone");
+    assert!(!path.join("log").exists(), "the old log should be removed");
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_folder_of_format_1_opens_whole_and_is_of_format_2_from_then_on() {
 fn a_change_that_ended_early_is_made_again_or_finished() {
     let dir = tempfile::tempdir().unwrap();
     write(dir.path());
-    // While the new files were written: whatever is in them.
+    // Crash while the new files were being written: their contents are ignored.
     let folder = Folder::open(dir.path(), 1).unwrap();
     copy(&folder).unwrap();
     let first = dir.path().join("wal/1.wal");
@@ -103,7 +103,7 @@ fn a_change_that_ended_early_is_made_again_or_finished() {
         fs::copy(dir.path().join("log").join(item), log.path().join(item)).unwrap();
     }
     is_whole(dir.path(), 5);
-    // While the former log was removed.
+    // Crash while the old log was being removed.
     fs::create_dir(dir.path().join("log")).unwrap();
     fs::copy(log.path().join("db"), dir.path().join("log/db")).unwrap();
     is_whole(dir.path(), 6);
@@ -123,6 +123,6 @@ fn damage_is_said_and_nothing_is_changed() {
     for _ in 0..2 {
         let mut folder = Folder::open(dir.path(), 1).unwrap();
         let error = LogStore::<Line>::open(&mut folder).err().unwrap();
-        assert!(error.to_string().contains("entry 8187 is not what was written"), "{error}");
+        assert!(error.to_string().contains("entry 8187 is corrupt"), "{error}");
     }
 }
