@@ -1,5 +1,5 @@
-//! How often one client may ask (contract 1.5): a fixed window per router and address, opened by the first
-//! request. Unlike at the existing server each router counts for itself.
+//! Per-client rate limits (contract 1.5): a fixed window per router and IP address, which starts with the first
+//! request. Unlike in the Node server, each router has its own counters.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -22,10 +22,10 @@ use crate::config::AuthSettings;
 use crate::net::client;
 
 const WINDOW: Duration = Duration::from_secs(60);
-/// Clients that are counted at once; for one more the oldest window is forgotten.
+/// Maximum number of clients tracked. Beyond it, the oldest window is evicted.
 pub(crate) const CLIENTS_MAX: usize = 100_000;
 
-/// What this process has counted, by router.
+/// This process's rate limiters, one per router.
 pub struct RateLimits {
     auth: Windows,
     email: Windows,
@@ -34,7 +34,7 @@ pub struct RateLimits {
 }
 
 impl RateLimits {
-    /// Nothing counted yet.
+    /// Creates the rate limiters.
     pub fn new(settings: &AuthSettings) -> Self {
         Self {
             auth: Windows::new(settings.rate_auth),
@@ -44,7 +44,7 @@ impl RateLimits {
         }
     }
 
-    /// Requests refused so far.
+    /// Returns the number of requests rejected so far.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
@@ -66,7 +66,7 @@ impl RateLimits {
     }
 }
 
-/// Requests came too often.
+/// The rate limit was exceeded.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct TooMany {
@@ -78,7 +78,7 @@ pub(super) struct TooMany {
     retry_after: u64,
 }
 
-/// Refuses what is too much, before anything else is done for it.
+/// Middleware that rejects requests over the limit before any other processing.
 pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     let Some(windows) = app.rates.of(request.uri().path()) else { return next.run(request).await };
     let (parts, body) = request.into_parts();
@@ -96,7 +96,7 @@ pub(super) async fn limit(State(app): State<Arc<App>>, request: Request, next: N
     next.run(Request::from_parts(parts, body)).await
 }
 
-/// One router's windows.
+/// The rate limiter of one router.
 struct Windows {
     limit: u32,
     open: Mutex<Open>,
@@ -105,7 +105,7 @@ struct Windows {
 #[derive(Default)]
 struct Open {
     counts: HashMap<IpAddr, (u32, Instant)>,
-    /// In the order of their opening, which is that of their end.
+    /// Clients in the order in which their windows started, and therefore end.
     order: VecDeque<IpAddr>,
 }
 
@@ -114,7 +114,7 @@ impl Windows {
         Self { limit, open: Mutex::default() }
     }
 
-    /// Counts a request. If it is one too many: the whole seconds until the window ends.
+    /// Counts a request. If it exceeds the limit, returns the seconds until the window ends, rounded up.
     fn refuses(&self, client: IpAddr, now: Instant) -> Option<u64> {
         if self.limit == 0 {
             return None;
@@ -164,12 +164,12 @@ mod tests {
         let at = |ms, client| windows.refuses(ip(client), start + Duration::from_millis(ms));
         assert_eq!([at(0, "10.0.0.1"), at(100, "10.0.0.1")], [None, None]);
         assert_eq!(at(18_500, "10.0.0.1"), Some(42));
-        assert_eq!(at(18_500, "10.0.0.2"), None, "others have their own");
-        assert_eq!(at(59_999, "10.0.0.1"), Some(1), "what was refused does not prolong it");
+        assert_eq!(at(18_500, "10.0.0.2"), None, "each client has its own window");
+        assert_eq!(at(59_999, "10.0.0.1"), Some(1), "rejected requests do not extend the window");
         assert_eq!([at(60_000, "10.0.0.1"), at(60_000, "10.0.0.1")], [None, None]);
         assert_eq!(at(60_001, "10.0.0.1"), Some(60));
         assert_eq!([at(60_001, "fd00::1"), at(60_001, "fd00::2")], [None, None]);
-        assert_eq!(at(60_001, "fd00::3"), Some(60), "one network");
+        assert_eq!(at(60_001, "fd00::3"), Some(60), "one IPv6 network shares a window");
         assert_eq!(at(60_001, "fd00:0:0:1::3"), None);
     }
 
@@ -182,7 +182,7 @@ mod tests {
         }
         assert_eq!(windows.open.lock().counts.len(), CLIENTS_MAX);
         assert_eq!(windows.open.lock().order.len(), CLIENTS_MAX);
-        // The last is still counted, the first was forgotten.
+        // The last client is still tracked, and the first was evicted.
         let last = CLIENTS_MAX as u32 + 4;
         assert!(windows.refuses(IpAddr::from(last.to_be_bytes()), now).is_some());
         assert!(windows.refuses(IpAddr::from(0_u32.to_be_bytes()), now).is_none());

@@ -1,7 +1,8 @@
-//! `/api/v1/elo`: players' ratings for everybody (contract 1.11), without a token and without a limit of requests.
+//! `/api/v1/elo`: public player ratings (contract 1.11). These routes need no token and have no rate limit of their
+//! own.
 //!
-//! Newer clients ask for a player's ratings after each battle, and for leaderboards. Who is unknown, or has no rating, gets
-//! an empty list: a client then shows none.
+//! Newer clients fetch a player's ratings after each battle, and leaderboards. An unknown or unrated player gets an
+//! empty list, for which clients show no rating.
 
 use std::sync::Arc;
 
@@ -27,13 +28,13 @@ mod rows;
 use odds::{Constants, Odds, WinRate};
 use rows::{BoardRow, GameRow, RatingRow, StatisticsRow};
 
-/// Entries of a leaderboard, if nobody says how many.
+/// Default number of leaderboard entries per page.
 const BOARD_DEFAULT: usize = 50;
-/// The same of a player's battles.
+/// Default number of battles in a player's history.
 const GAMES_DEFAULT: usize = 20;
 pub(crate) const LIMIT_MAX: usize = 100;
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default()
         .routes(routes!(player_ratings))
@@ -46,35 +47,35 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(win_rate))
 }
 
-/// Which part of a leaderboard.
+/// Pagination parameters of a leaderboard.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "read by hand")]
+#[expect(dead_code, reason = "parsed manually")]
 struct BoardParams {
-    /// Entries in the answer. What is no number above 0 counts as absent.
+    /// Number of entries to return. Ignored unless it is a positive number.
     #[param(nullable = false, minimum = 1, maximum = 100, default = 50)]
     limit: Option<u32>,
-    /// Entries to skip. What is no number above 0 counts as absent.
+    /// Number of entries to skip. Ignored unless it is a positive number.
     #[param(nullable = false, default = 0)]
     offset: Option<u64>,
 }
 
-/// How many battles.
+/// Query parameters of a player's history.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "read by hand")]
+#[expect(dead_code, reason = "parsed manually")]
 struct GamesParams {
-    /// Battles in the answer. What is no number above 0 counts as absent.
+    /// Number of battles to return. Ignored unless it is a positive number.
     #[param(nullable = false, minimum = 1, maximum = 100, default = 20)]
     limit: Option<u32>,
 }
 
-/// The rule set that a path names.
+/// The rule set path parameter.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Path)]
 #[expect(dead_code, reason = "describes a path")]
 struct RuleSetInPath {
-    /// The rule set's id, such as `competitive_ruleset`.
+    /// The rule set's ID, such as `competitive_ruleset`.
     #[param(rename = "ruleSetId")]
     rule_set_id: String,
 }
@@ -92,25 +93,25 @@ struct RefusedBody {
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `unknown`")]
 enum CannotSay {
-    /// The ratings can't be read now: their database doesn't answer, or the node is starting.
-    #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds until a retry makes sense.")))]
+    /// The ratings are temporarily unavailable: the database is unreachable, or the node is starting.
+    #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
     Now(#[to_schema] Unavailable),
-    /// The database refuses the query; the server's log says why.
+    /// The database rejected the query; see the server logs.
     #[response(status = 500)]
     Ever(#[to_schema] RefusedBody),
 }
 
-/// The error of a node that runs, or of one that is starting.
+/// The 503 response of a running node or of one that is starting.
 #[derive(ToSchema)]
 #[schema(as = RatingsUnavailable)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "describes what two places say")]
+#[expect(dead_code, reason = "describes two different responses")]
 enum Unavailable {
     Asked(RefusedBody),
     Starting(super::error::ErrorBody<'static>),
 }
 
-/// An answer that is no success.
+/// An error response of a rating route.
 #[derive(Debug)]
 struct Refused {
     status: StatusCode,
@@ -122,19 +123,19 @@ fn refused(status: StatusCode, error: &'static str) -> Refused {
     Refused { status, error, message: None }
 }
 
-/// Why nobody can say; `error` is what was wanted.
+/// Returns a converter from storage errors to responses. `error` describes the operation that failed.
 fn unknown(error: &'static str) -> impl Fn(RecordsError) -> Refused {
     move |why| {
         let (status, message) = match why {
             RecordsError::NoDatabase => {
-                (StatusCode::SERVICE_UNAVAILABLE, "The database can't be reached now, try again")
+                (StatusCode::SERVICE_UNAVAILABLE, "The database is unreachable, try again")
             }
             RecordsError::NoCluster => {
-                (StatusCode::SERVICE_UNAVAILABLE, "The cluster can't say now, try again")
+                (StatusCode::SERVICE_UNAVAILABLE, "The cluster is unavailable, try again")
             }
             RecordsError::Failed | RecordsError::TooLarge | RecordsError::Rejected(_) => (
                 StatusCode::INTERNAL_SERVER_ERROR,
-                "The database refuses, and this server's log says why",
+                "The database rejected the query, see the server logs",
             ),
         };
         Refused { message: Some(message), ..refused(status, error) }
@@ -161,18 +162,18 @@ fn limit(query: &Query, default: usize) -> Result<usize, Refused> {
     }
 }
 
-/// Read all ratings of a player.
+/// Get all of a player's ratings.
 ///
-/// A player has one rating for each rule set that he has played by.
+/// A player has one rating for each rule set that they have played.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}", operation_id = "player_ratings", tag = "Ratings",
     params(answers::PlayerInPath),
     responses(
         (
             status = 200, body = Success<Vec<RatingRow>>,
-            description = "The ratings, the best first. An unknown player has none."
+            description = "The ratings, highest first. Empty for an unknown player."
         ),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         CannotSay,
     ),
     security(()),
@@ -191,14 +192,14 @@ async fn ratings(app: &App, player: &str, failed: &'static str) -> Result<Vec<Ra
     Ok(ratings.into_iter().map(|rated| RatingRow::of(player, rated)).collect())
 }
 
-/// Read a player's rating by one rule set.
+/// Get a player's rating in one rule set.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}", operation_id = "player_rating", tag = "Ratings",
     params(answers::PlayerInPath, RuleSetInPath),
     responses(
         (status = 200, description = "The rating.", body = Success<RatingRow>),
-        (status = 400, description = "The path is not UTF-8.", body = String),
-        (status = 404, description = "The player has no rating by this rule set.", body = RefusedBody),
+        (status = 400, description = "The path is not valid UTF-8.", body = String),
+        (status = 404, description = "The player has no rating in this rule set.", body = RefusedBody),
         CannotSay,
     ),
     security(()),
@@ -213,7 +214,7 @@ async fn player_rating(
     Ok(Success::answer(None, row))
 }
 
-/// List the last battles that changed a player's rating, the newest first.
+/// List the latest battles that changed a player's rating, newest first.
 #[utoipa::path(
     get, path = "/api/v1/elo/player/{playerId}/{ruleSetId}/history", operation_id = "rated_battles",
     tag = "Ratings",
@@ -225,7 +226,7 @@ async fn player_rating(
         ),
         (
             status = 400,
-            description = "`limit` is too large. As plain text: the path is not UTF-8.",
+            description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
             content((RefusedBody = "application/json"), (String = "text/plain"))
         ),
         CannotSay,
@@ -243,27 +244,27 @@ async fn rated_battles(
     };
     let games = app.reports.ratings.games(player, &rule_set, limit).await;
     let opponents = games.iter().map(|game| game.opponent).collect();
-    // Without a name a battle is still worth telling.
+    // Return the battles even if the names cannot be read.
     let names = app.records.names(opponents).await.unwrap_or_default();
     let rows: Vec<_> =
         games.into_iter().map(|game| GameRow::of(names.get(&game.opponent), &game)).collect();
     Ok(Success::answer(None, rows))
 }
 
-/// Read a part of a leaderboard.
+/// Get a page of a leaderboard.
 ///
-/// The order is by rating, then by battles, both falling.
+/// Players are ordered by rating and then by number of battles, both descending.
 #[utoipa::path(
     get, path = "/api/v1/elo/leaderboard/{ruleSetId}", operation_id = "rating_leaderboard", tag = "Ratings",
     params(RuleSetInPath, BoardParams),
     responses(
         (
             status = 200, body = Success<Paged<BoardRow>>,
-            description = "A page of players. An unknown rule set has none."
+            description = "A page of players. Empty for an unknown rule set."
         ),
         (
             status = 400,
-            description = "`limit` is too large. As plain text: the path is not UTF-8.",
+            description = "`limit` is too large. A plain-text response means that the path is not valid UTF-8.",
             content((RefusedBody = "application/json"), (String = "text/plain"))
         ),
         CannotSay,
@@ -287,17 +288,17 @@ async fn leaderboard(
     Ok(Success::answer(None, Paged::new(rows, page.total, limit, offset)))
 }
 
-/// Count all who have a rating by a rule set.
+/// Get rating statistics for a rule set.
 #[utoipa::path(
     get, path = "/api/v1/elo/statistics/{ruleSetId}", operation_id = "rating_statistics", tag = "Ratings",
     params(RuleSetInPath),
     responses(
         (
             status = 200, body = Success<StatisticsRow>,
-            description = "The numbers; all 0 for an unknown rule set. Where the cluster keeps the players itself and more \
-                than 1,000 have a rating, `average_elo` and `total_games` are estimates."
+            description = "The statistics; all 0 for an unknown rule set. Without a database and with more than 1,000 rated \
+             players, `average_elo` and `total_games` are estimates."
         ),
-        (status = 400, description = "The path is not UTF-8.", body = String),
+        (status = 400, description = "The path is not valid UTF-8.", body = String),
         CannotSay,
     ),
     security(()),
@@ -314,20 +315,20 @@ async fn statistics(
     Ok(Success::answer(None, StatisticsRow::of(&statistics)))
 }
 
-/// Say how a battle between two players may end.
+/// Predict the outcome of a battle between two players.
 ///
-/// Who has no rating counts as a beginner.
+/// An unrated player is assumed to have the initial rating.
 #[utoipa::path(
     get, path = "/api/v1/elo/predict/{playerA}/{playerB}/{ruleSetId}", operation_id = "predict_battle",
     tag = "Ratings",
     params(
-        ("playerA" = String, Path, description = "One player's id."),
-        ("playerB" = String, Path, description = "The other player's id."),
+        ("playerA" = String, Path, description = "The first player's ID."),
+        ("playerB" = String, Path, description = "The second player's ID."),
         RuleSetInPath,
     ),
     responses(
-        (status = 200, description = "Both ratings, and what follows from them.", body = Success<Odds>),
-        (status = 400, description = "The path is not UTF-8.", body = String),
+        (status = 200, description = "Both ratings and the resulting win probabilities.", body = Success<Odds>),
+        (status = 400, description = "The path is not valid UTF-8.", body = String),
         CannotSay,
     ),
     security(()),
@@ -344,28 +345,28 @@ async fn predict(
     Ok(Success::answer(None, Odds::between(rating(&one).await?, rating(&other).await?)))
 }
 
-/// Read the constants of ratings.
+/// Get the constants of the rating system.
 #[utoipa::path(
     get, path = "/api/v1/elo/config", operation_id = "rating_constants", tag = "Ratings",
-    responses((status = 200, description = "The same for all rule sets.", body = Success<Constants>)),
+    responses((status = 200, description = "The constants, which are the same for all rule sets.", body = Success<Constants>)),
     security(()),
 )]
 async fn constants() -> Response {
     Success::answer(None, Constants::default())
 }
 
-/// Say how often a player wins who is ahead by so much.
+/// Get the expected win rate for a rating difference.
 #[utoipa::path(
     get, path = "/api/v1/elo/win-rate/{eloDifference}", operation_id = "win_rate", tag = "Ratings",
     params((
         "eloDifference" = i64, Path,
-        description = "The player's rating minus the opponent's. What follows a number at the beginning does not count."
+        description = "The player's rating minus the opponent's. Any text after the leading number is ignored."
     )),
     responses(
-        (status = 200, description = "The part of all battles.", body = Success<WinRate>),
+        (status = 200, description = "The expected fraction of battles won.", body = Success<WinRate>),
         (
             status = 400,
-            description = "The difference is no number. As plain text: the path is not UTF-8.",
+            description = "The difference is not a number. A plain-text response means that the path is not valid UTF-8.",
             content((RefusedBody = "application/json"), (String = "text/plain"))
         ),
     ),

@@ -1,5 +1,5 @@
-//! Battle reports and players for everybody (contract 1.9): no token, no limit of requests, nothing
-//! private. Where reports are switched off, none of these routes exists.
+//! Public battle reports and player data (contract 1.9). These routes need no token, have no rate limit of their own,
+//! and return nothing private. They do not exist if reports are disabled.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ use rows::{BattleRecord, FoundRow, Paged, PlayerBattle, StatisticsRow, StatsRow}
 
 const MS_PER_DAY: u64 = 86_400_000;
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default()
         .routes(routes!(battles))
@@ -45,28 +45,28 @@ pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(statistics))
 }
 
-/// Which part of a list.
+/// Pagination parameters.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "read by hand")]
+#[expect(dead_code, reason = "parsed manually")]
 struct PageParams {
-    /// Entries in the answer. A text that begins with no number counts as absent.
+    /// Number of entries to return. Ignored if it does not start with a number.
     #[param(nullable = false, minimum = 1, maximum = 100, default = 20)]
     limit: Option<u32>,
-    /// Entries to skip. A text that begins with no number counts as absent.
+    /// Number of entries to skip. Ignored if it does not start with a number.
     #[param(nullable = false, default = 0)]
     offset: Option<u64>,
 }
 
-/// Whom to look for.
+/// Player search parameters.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
-#[expect(dead_code, reason = "read by hand")]
+#[expect(dead_code, reason = "parsed manually")]
 struct SearchParams {
-    /// Part of a player's name, in any letter case.
+    /// Part of a player's name, matched case-insensitively.
     #[param(min_length = 1)]
     search: String,
-    /// Players in the answer.
+    /// Number of players to return.
     #[param(nullable = false, minimum = 1, maximum = 50, default = 20)]
     limit: Option<u32>,
 }
@@ -77,7 +77,7 @@ struct SearchParams {
 struct RefusedBody<'a> {
     error: &'static str,
     message: &'a str,
-    /// Only of database errors: `DATABASE_UNAVAILABLE`, `DATABASE_ERROR`.
+    /// Present only for database errors: `DATABASE_UNAVAILABLE` or `DATABASE_ERROR`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     code: Option<&'static str>,
@@ -86,19 +86,19 @@ struct RefusedBody<'a> {
 #[derive(IntoResponses)]
 #[expect(dead_code, reason = "describes `unknown`")]
 enum CannotSay {
-    /// The reports can't be read now. `DATABASE_UNAVAILABLE`: their database doesn't answer. `CLUSTER_UNAVAILABLE`: the
-    /// node is starting.
-    #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds until a retry makes sense.")))]
+    /// The reports are temporarily unavailable. `DATABASE_UNAVAILABLE`: the database is unreachable.
+    /// `CLUSTER_UNAVAILABLE`: the node is starting.
+    #[response(status = 503, headers(("Retry-After" = u32, description = "Seconds to wait before retrying.")))]
     Now(#[to_schema] Unavailable),
-    /// `DATABASE_ERROR`: the database refuses the query; the server's log says why.
+    /// `DATABASE_ERROR`: the database rejected the query; see the server logs.
     #[response(status = 500)]
     Ever(#[to_schema] RefusedBody<'static>),
 }
 
-/// The error of a node that runs, or of one that is starting.
+/// The 503 response of a running node or of one that is starting.
 #[derive(ToSchema)]
 #[serde(untagged)]
-#[expect(dead_code, reason = "describes what two places say")]
+#[expect(dead_code, reason = "describes two different responses")]
 enum Unavailable {
     Asked(RefusedBody<'static>),
     Starting(super::error::ErrorBody<'static>),
@@ -108,7 +108,7 @@ fn reports(app: &App) -> &dyn Reports {
     &*app.reports.kept
 }
 
-/// An answer that is no success.
+/// An error response of a report route.
 #[derive(Debug)]
 struct Refused {
     status: StatusCode,
@@ -121,22 +121,22 @@ fn refused(status: StatusCode, error: &'static str, message: impl Into<String>) 
     Refused { status, error, message: message.into(), code: None }
 }
 
-/// Why nobody can say. Errors of a database have codes.
+/// Converts a storage error to a response. Only database errors have a code.
 fn unknown(error: &RecordsError) -> Refused {
     const DATABASE_ERROR: &str = "Database error";
     match error {
         RecordsError::NoDatabase => {
-            let text = "The database can't be reached now, try again";
+            let text = "The database is unreachable, try again";
             let refused = refused(StatusCode::SERVICE_UNAVAILABLE, DATABASE_ERROR, text);
             Refused { code: Some("DATABASE_UNAVAILABLE"), ..refused }
         }
         RecordsError::Failed => {
-            let text = "The database refuses, and this server's log says why";
+            let text = "The database rejected the query, see the server logs";
             let refused = refused(StatusCode::INTERNAL_SERVER_ERROR, DATABASE_ERROR, text);
             Refused { code: Some("DATABASE_ERROR"), ..refused }
         }
         RecordsError::NoCluster | RecordsError::TooLarge | RecordsError::Rejected(_) => {
-            let text = "The cluster can't say now, try again";
+            let text = "The cluster is unavailable, try again";
             refused(StatusCode::SERVICE_UNAVAILABLE, "Service unavailable", text)
         }
     }
@@ -153,9 +153,9 @@ impl IntoResponse for Refused {
     }
 }
 
-/// List battles with their messages, the newest first.
+/// List battles with their messages, newest first.
 ///
-/// An answer can be large: each record holds everything that happened in its battle.
+/// The response can be large, because each record contains all messages of its battle.
 #[utoipa::path(
     get, path = "/api/v1/battles", operation_id = "list_battles", tag = "Battle reports",
     params(PageParams),
@@ -166,7 +166,7 @@ impl IntoResponse for Refused {
     ),
     security(()),
 )]
-// They are read and sent one by one: a page of them may be large.
+// The records are read and streamed one at a time, because a page may be large.
 async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refused> {
     let Limits { limit, offset } = Query::of(&uri).page()?;
     let page = reports(&app).page(offset, limit).await.map_err(|error| unknown(&error))?;
@@ -174,10 +174,10 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refu
     let records = iter(page.rows).enumerate().then(move |(at, report)| {
         let app = app.clone();
         async move {
-            // The answer has begun: who can't go on with it cuts it.
+            // The response has already started, so an error here aborts it.
             let (report, body) = reports(&app).whole(report).await?;
             let mut text = if at == 0 { Vec::new() } else { vec![b','] };
-            // Into memory, and of texts and numbers only: it can't fail.
+            // Serialising strings and numbers into memory cannot fail.
             let _ = serde_json::to_writer(&mut text, &BattleRecord::of(&report, body.as_ref()));
             Ok::<_, RecordsError>(Bytes::from(text))
         }
@@ -190,19 +190,19 @@ async fn battles(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refu
     Ok(response)
 }
 
-/// Read the record of one battle.
+/// Get the record of one battle.
 #[utoipa::path(
     get, path = "/api/v1/battles/{id}", operation_id = "battle_record", tag = "Battle reports",
-    params(("id" = String, Path, description = "The record's id, as lists name it. It is not the room's id.")),
+    params(("id" = String, Path, description = "The record's ID, as returned by the lists. This is not the room's ID.")),
     responses(
         (
             status = 200, body = BattleRecord<'static>,
-            description = "Who fought, how it ended, all messages, and the state at the end."
+            description = "The players, the outcome, all messages and the final state."
         ),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
         (
             status = 404, body = RefusedBody<'static>,
-            description = "No battle has this record: it never was, or is too old to be kept."
+            description = "No record has this ID: it never existed or has expired."
         ),
         CannotSay,
     ),
@@ -218,18 +218,19 @@ async fn battle(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<R
     Ok(json(StatusCode::OK, &BattleRecord::of(&report, body.as_ref())))
 }
 
-/// List a player's battles, the newest first.
+/// List a player's battles, newest first.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/battles", operation_id = "list_battles_of_player", tag = "Battle reports",
     params(answers::PlayerInPath, PageParams),
     responses(
         (
             status = 200, body = Paged<PlayerBattle<'static>>,
-            description = "A page of battles as this player saw them: the opponent, and whether the player won."
+            description = "A page of battles from this player's point of view: the opponent, and whether the player won."
         ),
         (
             status = 400,
-            description = "`limit` or `offset` is out of range. As plain text: the id in the path is not UTF-8.",
+            description = "`limit` or `offset` is out of range. A plain-text response means that the ID in the path is not \
+             valid UTF-8.",
             content((RefusedBody<'static> = "application/json"), (String = "text/plain"))
         ),
         CannotSay,
@@ -248,14 +249,14 @@ async fn battles_of(
     Ok(json(StatusCode::OK, &Paged::new(data, page.total, limit, offset)))
 }
 
-/// Read a player's public data.
+/// Get a player's public data.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}", operation_id = "player_row", tag = "Battle reports",
     params(answers::PlayerInPath),
     responses(
-        (status = 200, description = "The player, without the e-mail address.", body = PlayerRow<'static>),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "No player has this id.", body = RefusedBody<'static>),
+        (status = 200, description = "The player, without their email address.", body = PlayerRow<'static>),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "No player has this ID.", body = RefusedBody<'static>),
         CannotSay,
     ),
     security(()),
@@ -272,14 +273,14 @@ async fn player(State(app): State<Arc<App>>, Path(id): Path<String>) -> Result<R
     Ok(json(StatusCode::OK, &PlayerRow::for_everybody(&player)))
 }
 
-/// Read a player's wins, losses and draws.
+/// Get a player's wins, losses and draws.
 #[utoipa::path(
     get, path = "/api/v1/players/{playerId}/stats", operation_id = "player_stats", tag = "Battle reports",
     params(answers::PlayerInPath),
     responses(
         (status = 200, description = "The player's statistics over all battles.", body = StatsRow<'static>),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "No battle of this player has ended.", body = RefusedBody<'static>),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "The player has not finished any battle.", body = RefusedBody<'static>),
         CannotSay,
     ),
     security(()),
@@ -299,13 +300,13 @@ struct FoundPlayers<'a> {
     data: Vec<FoundRow<'a>>,
 }
 
-/// Find players by a part of their names.
+/// Search for players by part of their name.
 #[utoipa::path(
     get, path = "/api/v1/players", operation_id = "search_players", tag = "Battle reports",
     params(SearchParams),
     responses(
-        (status = 200, description = "The players who were found, most wins first.", body = FoundPlayers<'static>),
-        (status = 400, description = "`search` is missing, or `limit` out of range.", body = RefusedBody<'static>),
+        (status = 200, description = "The matching players, most wins first.", body = FoundPlayers<'static>),
+        (status = 400, description = "`search` is missing, or `limit` is out of range.", body = RefusedBody<'static>),
         CannotSay,
     ),
     security(()),
@@ -318,11 +319,11 @@ async fn search(State(app): State<Arc<App>>, uri: Uri) -> Result<Response, Refus
     Ok(json(StatusCode::OK, &FoundPlayers { data: found.iter().map(FoundRow::of).collect() }))
 }
 
-/// Count the ended battles and their players.
+/// Get statistics over all ended battles.
 #[utoipa::path(
     get, path = "/api/v1/statistics", operation_id = "battle_statistics", tag = "Battle reports",
     responses(
-        (status = 200, description = "Numbers of all ended battles whose reports are kept.", body = StatisticsRow),
+        (status = 200, description = "Statistics over all ended battles whose reports are still stored.", body = StatisticsRow),
         CannotSay,
     ),
     security(()),

@@ -1,4 +1,4 @@
-//! The rule sets of the pack that is played, for everybody (contract 1.11).
+//! Public routes for the rule sets of the active pack (contract 1.11).
 
 use std::sync::Arc;
 
@@ -17,17 +17,17 @@ use super::error::{ApiError, Success, json};
 use crate::battle::BattleEngine;
 use crate::battle::rulesets::RuleSet;
 
-/// The routes.
+/// Returns this module's routes.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     OpenApiRouter::default().routes(routes!(list)).routes(routes!(rated)).routes(routes!(one))
 }
 
-/// Under which conditions players meet.
+/// The conditions under which players are matched.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RuleSet)]
 struct Row<'a> {
-    /// What `ruleSetId` names it by.
+    /// The value to use as `ruleSetId`.
     id: &'a str,
     name: &'a str,
     description: &'a str,
@@ -38,15 +38,15 @@ struct Row<'a> {
     enabled: bool,
     rule_count: usize,
     matching_config: Matching,
-    /// Only where players are paired by rating; the same as in `matchingConfig`.
+    /// Present only if players are paired by rating. The same as in `matchingConfig`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     elo_config: Option<Reach>,
-    /// Whether players are paired by rating; only where one rule set is asked for.
+    /// Whether players are paired by rating. Present only when a single rule set is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     is_elo_enabled: Option<bool>,
-    /// The rules, for people; only where one rule set is asked for.
+    /// Human-readable rules. Present only when a single rule set is requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     rules: Option<Vec<String>>,
@@ -57,13 +57,13 @@ struct Row<'a> {
 #[serde(rename_all = "camelCase")]
 struct Matching {
     strategy: Strategy,
-    /// Only with `elo`.
+    /// Present only with the strategy `elo`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     elo_config: Option<Reach>,
 }
 
-/// By the order of coming, or by rating.
+/// Pairing in order of arrival, or by rating.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 enum Strategy {
@@ -71,18 +71,18 @@ enum Strategy {
     Elo,
 }
 
-/// How far apart the ratings of two players may be.
+/// The allowed rating difference between two players.
 #[derive(Clone, Copy, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = EloConfig)]
 struct Reach {
-    /// At first.
+    /// The difference allowed at first.
     initial_range: u32,
-    /// So much more with each second of waiting.
+    /// The increase per second of waiting.
     range_expansion_per_second: u32,
-    /// Until it is so much.
+    /// The limit of that increase.
     max_elo_difference: u32,
-    /// Seconds after which anybody will do.
+    /// Seconds after which any opponent is accepted.
     max_wait_time: u32,
 }
 
@@ -124,14 +124,15 @@ impl<'a> Row<'a> {
     }
 }
 
-/// No rule set has this id.
+/// No rule set has this ID.
 #[derive(Serialize, ToSchema)]
 #[schema(as = RuleSetUnknown)]
 struct Unknown {
     error: &'static str,
 }
 
-/// The engine of new battles. Nobody waits until one is loaded: who asks may come as often as he likes.
+/// Returns the engine for new battles. Fails instead of waiting if it is not loaded yet, because these routes can be
+/// called without limit.
 fn engine(app: &App) -> Result<Arc<dyn BattleEngine>, ApiError> {
     let pack = app.cluster.read(|machine, _| machine.active_pack().cloned()).value;
     let pack = pack.filter(|pack| app.engines.is_loaded(pack));
@@ -142,7 +143,7 @@ fn engine(app: &App) -> Result<Arc<dyn BattleEngine>, ApiError> {
 #[utoipa::path(
     get, path = "/api/v1/rulesets", operation_id = "list_rule_sets", tag = "Rule sets",
     responses(
-        (status = 200, description = "All rule sets, by id.", body = Success<Vec<Row<'static>>>),
+        (status = 200, description = "All rule sets, ordered by ID.", body = Success<Vec<Row<'static>>>),
         answers::Starting,
     ),
     security(()),
@@ -158,7 +159,7 @@ async fn list(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
 #[utoipa::path(
     get, path = "/api/v1/rulesets/elo-enabled", operation_id = "list_rated_rule_sets", tag = "Rule sets",
     responses(
-        (status = 200, description = "These rule sets, by id; there may be none.", body = Success<Vec<Row<'static>>>),
+        (status = 200, description = "The rated rule sets, ordered by ID. May be empty.", body = Success<Vec<Row<'static>>>),
         answers::Starting,
     ),
     security(()),
@@ -169,14 +170,14 @@ async fn rated(State(app): State<Arc<App>>) -> Result<Response, ApiError> {
     Ok(Success::answer(None, rated.map(Row::of).collect::<Vec<_>>()))
 }
 
-/// Read one rule set.
+/// Get one rule set.
 #[utoipa::path(
     get, path = "/api/v1/rulesets/{id}", operation_id = "rule_set", tag = "Rule sets",
-    params(("id" = String, Path, description = "The rule set's id, as lists name it.")),
+    params(("id" = String, Path, description = "The rule set's ID, as returned by the lists.")),
     responses(
         (status = 200, description = "The rule set, with its rules.", body = Success<Row<'static>>),
-        (status = 400, description = "The id in the path is not UTF-8.", body = String),
-        (status = 404, description = "No rule set has this id.", body = Unknown),
+        (status = 400, description = "The ID in the path is not valid UTF-8.", body = String),
+        (status = 404, description = "No rule set has this ID.", body = Unknown),
         answers::Starting,
     ),
     security(()),

@@ -1,7 +1,7 @@
-//! `/api/v1/sessions`: who is connected, for the player himself and for admins (contract 1.8).
+//! `/api/v1/sessions`: a player's connected sessions, for that player and for admins (contract 1.8).
 //!
-//! A session is one while it is connected: it never expires here, and an expiry is told only because clients
-//! want one. Ending a session is decided in the log, so it ends on whichever node holds its socket.
+//! A session exists while it is connected. It never expires; an expiry time is reported only because clients expect
+//! one. Ending a session goes through the Raft log, so it takes effect on whichever node holds the socket.
 
 use std::sync::Arc;
 
@@ -24,11 +24,10 @@ use crate::system::random;
 const REMOVE_FAILED: (&str, &str) = ("删除会话失败", "REMOVE_SESSION_ERROR");
 const REMOVE_ALL_FAILED: (&str, &str) = ("删除所有会话失败", "REMOVE_ALL_SESSIONS_ERROR");
 
-/// How long a session would last if its client stayed connected without a sign of life: what the
-/// existing server says.
+/// The idle session timeout that the Node server reports, in milliseconds.
 const SESSION_MS: u64 = 24 * 3_600_000;
 
-/// The routes, under the existing server's doubled path and the single one.
+/// Returns the routes, under both the Node server's doubled path and the single one.
 pub(super) fn routes() -> OpenApiRouter<Arc<App>> {
     let all = OpenApiRouter::default()
         .routes(routes!(stats))
@@ -58,7 +57,7 @@ struct Listed {
     sessions: Vec<Session>,
 }
 
-/// A session, which lasts as long as it is connected. Times are ms since 1970.
+/// A session, which lasts as long as it is connected. Times are in milliseconds since the Unix epoch.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct Session {
@@ -83,15 +82,16 @@ struct Metadata {}
     get, path = "/{playerId}", operation_id = "list_sessions", tag = "Sessions",
     params(answers::PlayerInPath),
     responses(
-        (status = 200, description = "The sessions that are connected now, on any node.", body = Success<Listed>),
+        (status = 200, description = "The sessions that are currently connected, on any node.", body = Success<Listed>),
         (
             status = 400,
-            description = "`VALIDATION_ERROR`: the id in the path is malformed. As plain text: it is not UTF-8.",
+            description = "`VALIDATION_ERROR`: the ID in the path is malformed. A plain-text response means that it is not \
+             valid UTF-8.",
             content((ErrorBody<'static> = "application/json"), (String = "text/plain"))
         ),
         (
             status = 403, body = ErrorBody<'static>,
-            description = "`INSUFFICIENT_PERMISSIONS`: the sessions are another player's, and the caller is no admin."
+            description = "`INSUFFICIENT_PERMISSIONS`: the sessions belong to another player, and the caller is not an admin."
         ),
         (
             status = 500, body = ErrorBody<'static>,
@@ -117,7 +117,7 @@ async fn list(
         is_expired: false,
         metadata: Metadata {},
     };
-    // It may have been opened through another node a moment ago.
+    // A session may have just been opened through another node.
     let found = app
         .cluster
         .read_linearizable(|machine, _| {
@@ -137,37 +137,38 @@ struct Removed {
     session_id: String,
 }
 
-/// End one session of a player.
+/// End one of a player's sessions.
 ///
-/// For the player and for admins. Its client is told to leave, on whichever node it is, and doesn't reconnect by itself.
+/// For the player and for admins. The client is disconnected, on whichever node it is connected, and does not reconnect
+/// automatically.
 #[utoipa::path(
     delete, path = "/{playerId}/{sessionId}", operation_id = "remove_session", tag = "Sessions",
     params(
         answers::PlayerInPath,
-        ("sessionId" = String, Path, description = "The session's id, as the list names it."),
+        ("sessionId" = String, Path, description = "The session's ID, as returned by the list."),
         idempotency::Key,
     ),
     responses(
-        (status = 200, description = "The session is ended.", body = Success<Removed>),
+        (status = 200, description = "The session was ended.", body = Success<Removed>),
         (
             status = 400,
-            description = "`VALIDATION_ERROR`: an id in the path is malformed. `INVALID_IDEMPOTENCY_KEY`: the header can't \
-                be read. As plain text: the path is not UTF-8.",
+            description = "`VALIDATION_ERROR`: an ID in the path is malformed. `INVALID_IDEMPOTENCY_KEY`: the header is \
+             invalid. A plain-text response means that the path is not valid UTF-8.",
             content((ErrorBody<'static> = "application/json"), (String = "text/plain"))
         ),
         (
             status = 403, body = ErrorBody<'static>,
-            description = "`INSUFFICIENT_PERMISSIONS`: the sessions are another player's, and the caller is no admin."
+            description = "`INSUFFICIENT_PERMISSIONS`: the sessions belong to another player, and the caller is not an admin."
         ),
         (
             status = 404, body = ErrorBody<'static>,
-            description = "`SESSION_NOT_FOUND`: the player has no such session. `PLAYER_NOT_FOUND`: no account has this id."
+            description = "`SESSION_NOT_FOUND`: the player has no such session. `PLAYER_NOT_FOUND`: no account has this ID."
         ),
         (status = 413, description = "`PAYLOAD_TOO_LARGE`: the request is too large.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`REMOVE_SESSION_ERROR`: the session goes on. \
-                `CHECK_PLAYER_ERROR`: the caller could not be looked up."
+            description = "`REMOVE_SESSION_ERROR`: the session was not ended. `CHECK_PLAYER_ERROR`: the caller could not be \
+             looked up."
         ),
         answers::NoToken, answers::Reused, answers::Unsure,
     ),
@@ -197,33 +198,33 @@ struct RemovedAll {
     removed_session_count: u32,
 }
 
-/// End all sessions of a player.
+/// End all of a player's sessions.
 ///
-/// For the player and for admins. All clients of the player are told to leave and don't reconnect by themselves.
+/// For the player and for admins. All of the player's clients are disconnected and do not reconnect automatically.
 #[utoipa::path(
     delete, path = "/{playerId}", operation_id = "remove_all_sessions", tag = "Sessions",
     params(answers::PlayerInPath, idempotency::Key),
     responses(
-        (status = 200, description = "The sessions are ended; the answer says how many.", body = Success<RemovedAll>),
+        (status = 200, description = "The sessions were ended. The response reports how many.", body = Success<RemovedAll>),
         (
             status = 400,
-            description = "`VALIDATION_ERROR`: an id in the path is malformed. `INVALID_IDEMPOTENCY_KEY`: the header can't \
-                be read. As plain text: the path is not UTF-8.",
+            description = "`VALIDATION_ERROR`: an ID in the path is malformed. `INVALID_IDEMPOTENCY_KEY`: the header is \
+             invalid. A plain-text response means that the path is not valid UTF-8.",
             content((ErrorBody<'static> = "application/json"), (String = "text/plain"))
         ),
         (
             status = 403, body = ErrorBody<'static>,
-            description = "`INSUFFICIENT_PERMISSIONS`: the sessions are another player's, and the caller is no admin."
+            description = "`INSUFFICIENT_PERMISSIONS`: the sessions belong to another player, and the caller is not an admin."
         ),
         (
             status = 404, body = ErrorBody<'static>,
-            description = "`NO_SESSIONS_FOUND`: the player is not connected. `PLAYER_NOT_FOUND`: no account has this id."
+            description = "`NO_SESSIONS_FOUND`: the player is not connected. `PLAYER_NOT_FOUND`: no account has this ID."
         ),
         (status = 413, description = "`PAYLOAD_TOO_LARGE`: the request is too large.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
-            description = "`REMOVE_ALL_SESSIONS_ERROR`: the sessions go on. \
-                `CHECK_PLAYER_ERROR`: the caller could not be looked up."
+            description = "`REMOVE_ALL_SESSIONS_ERROR`: the sessions were not ended. `CHECK_PLAYER_ERROR`: the caller could not \
+             be looked up."
         ),
         answers::NoToken, answers::Reused, answers::Unsure,
     ),
@@ -252,18 +253,18 @@ struct Stats {
     expired_sessions: usize,
     player_count: usize,
     max_sessions_per_player: usize,
-    /// Milliseconds.
+    /// In milliseconds.
     session_timeout: u64,
 }
 
 /// Count the sessions of the whole cluster.
 ///
-/// For admins.
+/// Admins only.
 #[utoipa::path(
     get, path = "/stats", operation_id = "session_stats", tag = "Sessions",
     responses(
-        (status = 200, description = "The counts, and the limits of sessions.", body = Success<Stats>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
+        (status = 200, description = "The session counts and limits.", body = Success<Stats>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
@@ -298,12 +299,12 @@ struct Cleaned {
 
 /// Clean up expired sessions.
 ///
-/// For admins, and for clients that know this route: a session ends with its connection, so there is never anything to do.
+/// Admins only. Exists for compatibility: a session ends with its connection, so there is never anything to clean up.
 #[utoipa::path(
     post, path = "/cleanup", operation_id = "clean_up_sessions", tag = "Sessions",
     responses(
-        (status = 200, description = "Done; the count is always 0.", body = Success<Cleaned>),
-        (status = 403, description = "`ADMIN_REQUIRED`: the caller is no admin.", body = ErrorBody<'static>),
+        (status = 200, description = "Success. The count is always 0.", body = Success<Cleaned>),
+        (status = 403, description = "`ADMIN_REQUIRED`: the caller is not an admin.", body = ErrorBody<'static>),
         (
             status = 500, body = ErrorBody<'static>,
             description = "`CHECK_PLAYER_ERROR`: the caller could not be looked up."
@@ -325,7 +326,7 @@ async fn end(
     failed: (&'static str, &'static str),
 ) -> Result<u32, ApiError> {
     let key = idempotency::key_for_log(app, headers, KeyScope::Player(player)).await?;
-    // Whose end would be somebody else's answer, if it is still there afterwards.
+    // If this session still exists afterwards, the reply was the stored one for a different request with the same key.
     let named = session.clone().filter(|_| key.is_some());
     let named = named.map(|session| SessionKey { player, session });
     let grace_ms = app.gateway.settings.grace_ms;
@@ -338,7 +339,7 @@ async fn end(
     Ok(ended)
 }
 
-/// The player acted upon, if the caller is it or an admin.
+/// Returns the ID of the player in the path, if the caller is that player or an admin.
 async fn permitted(app: &App, headers: &HeaderMap, player: &str) -> Result<PlayerId, ApiError> {
     let claims = guard::token(app, headers).await?;
     if claims.player.as_str() != player && !is_admin(app, &claims).await? {
@@ -351,7 +352,7 @@ pub(super) async fn only_admins(app: &App, headers: &HeaderMap) -> Result<(), Ap
     admin_himself(app, headers).await.map(drop)
 }
 
-/// The admin who asks.
+/// Returns the caller's player ID, or an error if they are not an admin.
 pub(super) async fn admin_himself(app: &App, headers: &HeaderMap) -> Result<PlayerId, ApiError> {
     let claims = guard::token(app, headers).await?;
     if is_admin(app, &claims).await? {
@@ -360,14 +361,15 @@ pub(super) async fn admin_himself(app: &App, headers: &HeaderMap) -> Result<Play
     Err(ApiError::new(StatusCode::FORBIDDEN, "权限不足，仅管理员可访问", "ADMIN_REQUIRED"))
 }
 
-/// Who this is, if he is an admin.
+/// Returns a label for the caller if they are an admin.
 pub(crate) async fn admin(app: &App, headers: &HeaderMap) -> Option<String> {
     let claims = guard::token(app, headers).await.ok()?;
     let is_admin = is_admin(app, &claims).await.ok()?;
     is_admin.then(|| format!("admin {}", claims.player))
 }
 
-/// By the address that is bound to the account now: what a token says may be long gone.
+/// Returns whether the caller is an admin. Uses the account's current email address, because the one in the token may
+/// be outdated.
 async fn is_admin(app: &App, claims: &Claims) -> Result<bool, ApiError> {
     let admins = &app.settings.auth.admin_emails;
     if admins.is_empty() {
@@ -379,7 +381,7 @@ async fn is_admin(app: &App, claims: &Claims) -> Result<bool, ApiError> {
     Ok(email.is_some_and(|email| admins.contains(&email.to_lowercase())))
 }
 
-/// Other nodes' names are known by their ids alone.
+/// Returns the instance name of a session's node. Other nodes' names are unknown, so they are derived from the node ID.
 fn instance(app: &App, view: SessionView<'_>) -> String {
     if view.node == app.cluster.node() {
         app.settings.instance_id.clone()

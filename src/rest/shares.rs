@@ -1,5 +1,5 @@
-//! Requests count against the limits that their player and their address share with sockets, and go the same three steps: a
-//! warning in a header, a refusal, and the end of the connection.
+//! Counts requests against the per-player and per-IP limits that REST shares with sockets. Enforcement has the same
+//! three steps: a warning in a header, a rejection, and closing the connection.
 
 use std::cell::Cell;
 
@@ -16,21 +16,22 @@ use crate::sockets::gates::{Pass, Who};
 const WARNING: HeaderName = HeaderName::from_static("rate-limit-warning");
 
 tokio::task_local! {
-    /// What gates have said of the request that is being answered: who its player is, only its route finds out.
+    /// The rate limiter's verdict for the current request. It is task-local because only the route learns who the
+    /// player is.
     static SAID: Cell<Pass>;
 }
 
-/// Counts the request that is being answered.
+/// Counts the current request.
 pub(super) fn count(app: &App, who: Who) -> Result<(), ApiError> {
     let pass = app.gateway.gates.pass(who, 1.0);
     if pass != Pass::Free {
-        // The console asks, too, and has no such headers.
+        // The console also calls this, outside the middleware that sets the headers.
         let _ = SAID.try_with(|said| said.set(pass));
     }
     if pass.is_served() { Ok(()) } else { Err(ApiError::too_many()) }
 }
 
-/// Adds to an answer what [`count`] has found.
+/// Middleware that adds response headers for the verdict of [`count`].
 pub(super) async fn tell(request: Request, next: Next) -> Response {
     let answering = async { (next.run(request).await, SAID.with(Cell::get)) };
     let (mut response, said) = SAID.scope(Cell::new(Pass::Free), answering).await;

@@ -1,5 +1,5 @@
-//! Paths as people and programs spell them: in any letter case, and with or without a slash at the end, as the existing
-//! server takes them. Everything behind this sees a route's own spelling.
+//! Path normalisation. Like the Node server, this accepts paths in any letter case and with or without a trailing
+//! slash. Inner layers see only the route's canonical path.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::http::Uri;
 use axum::http::uri::PathAndQuery;
 
-/// The templates of all routes, such as `/api/v1/players/{playerId}`; `{*rest}` stands for all that follows.
+/// The templates of all routes, such as `/api/v1/players/{playerId}`. `{*rest}` matches the rest of the path.
 #[derive(Clone)]
 pub(super) struct Spellings(Arc<[Vec<Part>]>);
 
@@ -16,7 +16,7 @@ pub(super) struct Spellings(Arc<[Vec<Part>]>);
 enum Part {
     Fixed(String),
     Named,
-    /// All that follows, as it stands.
+    /// The rest of the path, unchanged.
     Rest,
 }
 
@@ -29,12 +29,12 @@ impl Spellings {
         };
         let parts = |template: &str| template.split('/').skip(1).map(part).collect();
         let mut all: Vec<Vec<Part>> = templates.into_iter().map(parts).collect();
-        // A word of a route counts before a name that a client may choose, and all that follows before nothing.
+        // A literal segment takes precedence over a parameter, and a longer template over a shorter one.
         all.sort_by_key(|route| (Reverse(route.len()), route.clone()));
         Self(all.into())
     }
 
-    /// The request as its route spells it; one that has none stays as it is.
+    /// Rewrites the request's path to its canonical form. A path that matches no route is left unchanged.
     pub(super) fn correct(&self, mut request: Request) -> Request {
         let uri = request.uri();
         let corrected = self.0.iter().find_map(|route| spelled(route, uri.path()));
@@ -47,7 +47,7 @@ impl Spellings {
     }
 }
 
-/// The path in the route's own spelling, if it is one of this route.
+/// Returns the canonical form of the path if it matches this route.
 fn spelled(route: &[Part], path: &str) -> Option<String> {
     let mut rest = path;
     let mut spelled = String::with_capacity(path.len());

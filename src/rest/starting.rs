@@ -1,4 +1,4 @@
-//! What a node answers whose log is still being replayed: some of the routes, at the same paths.
+//! The routes of a node that is still replaying its Raft log: a subset of the usual ones, at the same paths.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::{error, health, metrics};
 use crate::config::Settings;
 use crate::health::LocalReadiness;
 
-/// Everything but the node's own state has to wait.
+/// Builds a router that serves only the node's own status, and returns 503 for everything else.
 pub fn starting_router(readiness: Arc<LocalReadiness>, settings: &Settings) -> Router {
     let health = health::starting(readiness.clone(), settings.cluster_enabled);
     let metrics = metrics::starting(readiness.clone(), settings);

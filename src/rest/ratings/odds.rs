@@ -1,22 +1,22 @@
-//! What ratings say of a battle before it is fought. The machine reckons what it changes
-//! (`serverv2-machine`, `ratings/reckon.rs`); here nothing is decided, so another machine may come to another last digit.
+//! Win probabilities derived from ratings. Rating changes are computed by the state machine (`serverv2-machine`,
+//! `ratings`). Nothing here is replicated, so the last digit may differ between hosts.
 
 use serde::Serialize;
 use serverv2_machine::{RATING_MAX, RATING_MIN, RATING_START};
 use utoipa::ToSchema;
 
-/// Ratings between which one is expected to win ten times as often.
+/// The rating difference at which one player is expected to win ten times as often as the other.
 const SCALE: f64 = 400.0;
 
-/// How a battle between two players may end.
+/// The predicted outcome of a battle between two players.
 #[derive(Debug, PartialEq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = BattleOdds)]
 pub(super) struct Odds {
-    /// From 0 to 1; a draw counts as half a win for both.
+    /// From 0 to 1. A draw counts as half a win for each player.
     player_a_win_probability: f64,
     player_b_win_probability: f64,
-    /// The rating of A minus that of B.
+    /// A's rating minus B's.
     elo_difference: i64,
     player_a_elo: u32,
     player_b_elo: u32,
@@ -36,12 +36,12 @@ impl Odds {
     }
 }
 
-/// How often a player wins who is ahead by so much.
+/// The expected win rate for a rating difference.
 #[derive(Debug, PartialEq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct WinRate {
     elo_difference: i64,
-    /// From 0 to 1; a draw counts as half a win.
+    /// From 0 to 1. A draw counts as half a win.
     win_rate: f64,
 }
 
@@ -55,23 +55,23 @@ fn expected(ahead: i64) -> f64 {
     1.0 / (1.0 + 10_f64.powf(-(ahead as f64) / SCALE))
 }
 
-/// By what ratings are reckoned.
+/// The constants of the rating system.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = RatingConstants)]
 pub(super) struct Constants {
-    /// What everybody begins with.
+    /// The rating of a new player.
     initial_elo: u32,
     min_elo: u32,
     max_elo: u32,
-    /// How much one battle can change, by how many a player has fought: the first that fits counts.
+    /// The maximum rating change per battle, by number of battles played. The first matching entry applies.
     k_factors: [KFactor; 3],
 }
 
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct KFactor {
-    /// For players with fewer battles than this; null: for all others.
+    /// Applies to players with fewer battles than this. Null matches all remaining players.
     #[schema(required = true)]
     below_games: Option<u32>,
     k: u32,

@@ -1,4 +1,4 @@
-//! Ratings as the contract prints them: columns of `player_elo_ratings` (contract 1.11).
+//! Response rows for ratings, with the columns of `player_elo_ratings` (contract 1.11).
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::reports::{Placed, Rated, RatingStatistics};
 use crate::rest::reports::rows::two_digits;
 use crate::text::time;
 
-/// A player's rating by one rule set.
+/// A player's rating in one rule set.
 #[derive(Serialize, ToSchema)]
 #[schema(as = PlayerRating)]
 pub(super) struct RatingRow {
@@ -21,11 +21,11 @@ pub(super) struct RatingRow {
     wins: u32,
     losses: u32,
     draws: u32,
-    /// The best that this player ever had.
+    /// The highest rating that the player has reached.
     highest_elo: u32,
     created_at: String,
     updated_at: String,
-    /// 1, and one more for each player with a higher rating.
+    /// One plus the number of players with a higher rating.
     rank: u64,
 }
 
@@ -58,7 +58,7 @@ pub(super) struct BoardRow {
     wins: u32,
     losses: u32,
     draws: u32,
-    /// Percent of all battles, with up to two digits behind the point.
+    /// Percentage of battles won, with up to two decimal places.
     win_rate: f64,
     highest_elo: u32,
 }
@@ -83,7 +83,7 @@ fn win_rate(rating: &Rating) -> f64 {
     two_digits(100.0 * f64::from(rating.wins) / f64::from(rating.games().max(1)))
 }
 
-/// Numbers of all ratings by one rule set.
+/// Statistics over all ratings of one rule set.
 #[derive(Serialize, ToSchema)]
 #[schema(as = RatingStatistics)]
 pub(super) struct StatisticsRow {
@@ -91,7 +91,7 @@ pub(super) struct StatisticsRow {
     average_elo: f64,
     highest_elo: u32,
     lowest_elo: u32,
-    /// Battles of all players: each counts for both.
+    /// Sum of all players' games, so each battle counts twice.
     total_games: u64,
 }
 
@@ -107,14 +107,14 @@ impl StatisticsRow {
     }
 }
 
-/// What a battle did to a player's rating.
+/// The effect of one battle on a player's rating.
 #[derive(Serialize, ToSchema)]
 #[schema(as = RatedBattle)]
 pub(super) struct GameRow {
-    /// The id of its record at `/api/v1/battles/{id}`.
+    /// The ID of the battle's record at `/api/v1/battles/{id}`.
     battle_id: String,
     opponent_id: String,
-    /// Null if the opponent's account is gone, or can't be read now.
+    /// Null if the opponent's account no longer exists or cannot be read right now.
     #[schema(required = true)]
     opponent_name: Option<Arc<str>>,
     result: GameResult,

@@ -1,5 +1,5 @@
-//! Query strings as the existing server reads them: a number is what its text begins with, and a text
-//! that begins with none counts as absent.
+//! Parses query strings as the Node server does: a number is the leading digits of a value, and a value without any
+//! counts as absent.
 
 use axum::http::{StatusCode, Uri};
 
@@ -8,13 +8,13 @@ use super::{Refused, refused};
 const PAGE_DEFAULT: usize = 20;
 pub(crate) const PAGE_MAX: usize = 100;
 pub(crate) const FOUND_MAX: usize = 50;
-/// Longer than any name in any case; nothing can be found by it.
+/// Maximum length of a search term. It exceeds any name in any letter case, so truncation does not change the result.
 pub(crate) const TERM_BYTES_MAX: usize = 1_024;
 
-/// The parameters of a request; of several with one name, the first.
+/// A request's query parameters. If a name is repeated, the first value is used.
 pub(in crate::rest) struct Query(Vec<(String, String)>);
 
-/// Which part of a list.
+/// The limit and offset of a page.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Limits {
     pub(super) limit: usize,
@@ -27,17 +27,17 @@ impl Query {
         Self(read.map(|axum::extract::Query(pairs)| pairs).unwrap_or_default())
     }
 
-    /// A parameter as it stands.
+    /// Returns a parameter's text.
     pub(in crate::rest) fn get(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// A parameter that is a number.
+    /// Returns a parameter as a number.
     pub(in crate::rest) fn number(&self, name: &str) -> Option<i64> {
         leading_number(self.get(name)?)
     }
 
-    /// `limit` and `offset`.
+    /// Validates `limit` and `offset`.
     pub(super) fn page(&self) -> Result<Limits, Refused> {
         let limit = self.limit(PAGE_MAX)?;
         let offset = self.number("offset").unwrap_or(0);
@@ -47,12 +47,12 @@ impl Query {
         Ok(Limits { limit, offset })
     }
 
-    /// `limit` of a search.
+    /// Validates the `limit` of a search.
     pub(super) fn search_limit(&self) -> Result<usize, Refused> {
         self.limit(FOUND_MAX)
     }
 
-    /// `search`.
+    /// Validates `search`.
     pub(super) fn search(&self) -> Result<&str, Refused> {
         let term = self.get("search").filter(|term| !term.is_empty());
         let term = term.ok_or_else(|| {
@@ -72,7 +72,7 @@ impl Query {
     }
 }
 
-/// What a text begins with, after blanks: a sign perhaps, and digits. A number too large is the largest.
+/// Parses an optional sign and digits after leading whitespace, ignoring the rest. Saturates on overflow.
 pub(in crate::rest) fn leading_number(text: &str) -> Option<i64> {
     let text = text.trim_start();
     let (negative, digits) = match text.as_bytes().first()? {

@@ -1,4 +1,4 @@
-//! Reports and players as the contract prints them.
+//! Response rows for reports and players, as the contract specifies them.
 
 use serde::{Serialize, Serializer};
 use serde_json::value::RawValue;
@@ -8,7 +8,7 @@ use utoipa::ToSchema;
 use crate::reports::{FoundPlayer, Metadata, PlayerReport, Report, ReportBody};
 use crate::text::time;
 
-/// A part of a list.
+/// One page of a list.
 #[derive(Serialize, ToSchema)]
 #[schema(as = Page)]
 pub(in crate::rest) struct Paged<T> {
@@ -20,20 +20,20 @@ pub(in crate::rest) struct Paged<T> {
 }
 
 impl<T> Paged<T> {
-    /// So many of all, from behind `offset` on.
+    /// Creates a page that starts at `offset`, out of `total` entries.
     pub(in crate::rest) fn new(data: Vec<T>, total: u64, limit: usize, offset: u64) -> Self {
         let has_more = offset.saturating_add(limit as u64) < total;
         Self { data, total, limit, offset, has_more }
     }
 
-    /// What stands behind the data, for who sends them one by one.
+    /// Returns the JSON that follows the data array, for responses that stream the array.
     pub(super) fn end(total: u64, limit: usize, offset: u64) -> String {
         let has_more = Self::new(Vec::new(), total, limit, offset).has_more;
         format!(r#"],"total":{total},"limit":{limit},"offset":{offset},"has_more":{has_more}}}"#)
     }
 }
 
-/// What is kept of one battle.
+/// The stored record of one battle.
 // All columns of `battle_records`.
 #[derive(Serialize, ToSchema)]
 pub(super) struct BattleRecord<'a> {
@@ -54,10 +54,10 @@ pub(super) struct BattleRecord<'a> {
     /// All messages in order, with nothing hidden. `/asyncapi.json` describes them as `battleEvent`.
     #[schema(value_type = Vec<utoipa::openapi::Object>)]
     battle_messages: Raw<'a>,
-    /// The state at the end, with nothing hidden; empty until then.
+    /// The final state, with nothing hidden. Empty until the battle ends.
     #[schema(value_type = utoipa::openapi::Object)]
     final_state: Raw<'a>,
-    /// `battleId` is the room's id. `battleMessages` says why there are no messages, where there are none.
+    /// `battleId` is the room's ID. If there are no messages, `battleMessages` gives the reason.
     #[schema(value_type = utoipa::openapi::Object)]
     metadata: MetadataRow<'a>,
     created_at: String,
@@ -69,7 +69,7 @@ enum MetadataRow<'a> {
     #[serde(rename_all = "camelCase")]
     Ours {
         battle_id: &'a str,
-        /// Says why there are none, or not yet; an addition of ours.
+        /// The reason why the messages are missing or pending. The Node server does not send this.
         #[serde(skip_serializing_if = "Option::is_none")]
         battle_messages: Option<&'a str>,
         #[serde(skip_serializing_if = "Option::is_none")]
@@ -91,7 +91,7 @@ impl<'a> MetadataRow<'a> {
     }
 }
 
-/// JSON as it was stored, or nothing.
+/// Stored JSON, or an empty default.
 enum Raw<'a> {
     Stored(&'a RawValue),
     NoMessages,
@@ -133,14 +133,14 @@ impl<'a> BattleRecord<'a> {
     }
 }
 
-/// A battle as one of its players saw it.
+/// A battle from the point of view of one of its players.
 // A row of `get_player_battle_records`.
 #[derive(Serialize, ToSchema)]
 pub(super) struct PlayerBattle<'a> {
     id: &'a str,
     opponent_id: &'a str,
     opponent_name: &'a str,
-    /// Null if nobody has won.
+    /// Null if there is no winner.
     #[schema(required = true)]
     is_winner: Option<bool>,
     battle_result: &'a str,
@@ -193,7 +193,7 @@ impl<'a> StatsRow<'a> {
     }
 }
 
-/// A player who was found.
+/// A player search result.
 // A row of `search_players`.
 #[derive(Serialize, ToSchema)]
 #[schema(as = FoundPlayer)]
@@ -213,8 +213,8 @@ impl<'a> FoundRow<'a> {
     }
 }
 
-/// Numbers of all ended battles whose reports are kept.
-// As `get_battle_statistics` gives them.
+/// Statistics over all ended battles whose reports are still stored.
+// The result of `get_battle_statistics`.
 #[derive(Serialize, ToSchema)]
 #[schema(as = BattleStatistics)]
 pub(super) struct StatisticsRow {
@@ -238,7 +238,7 @@ impl StatisticsRow {
     }
 }
 
-/// With at most two digits behind the point.
+/// Rounds to two decimal places.
 pub(in crate::rest) fn two_digits(number: f64) -> f64 {
     (number * 100.0).round() / 100.0
 }

@@ -1,5 +1,5 @@
-//! The routes without any battle: what is refused and how, and who is found. Battles are fought in
-//! `tests/it/reports.rs`.
+//! Tests of the report routes that need no battle: error responses and player search. `tests/it/reports.rs` covers
+//! battles.
 
 use axum::http::StatusCode;
 use serde_json::{Value, json};
@@ -84,7 +84,7 @@ async fn a_player_is_found_by_any_part_of_his_name_as_soon_as_he_has_it() {
     }
     assert_eq!(found("firefox").await, ["FIREFOX Ü", "The Firefox"]);
     assert_eq!(found("%C3%BC").await, ["FIREFOX Ü"]);
-    assert_eq!(found("%25").await, [""; 0], "no sign is a wildcard");
+    assert_eq!(found("%25").await, [""; 0], "no character is a wildcard");
     assert_eq!(found(&"x".repeat(5_000)).await, [""; 0]);
     let one = node.get("/api/v1/players?search=the%20fire").await.json()["data"][0].clone();
     let right = json!({
@@ -93,7 +93,7 @@ async fn a_player_is_found_by_any_part_of_his_name_as_soon_as_he_has_it() {
     assert_eq!(one, right);
 }
 
-/// A guest who binds this address.
+/// Creates a guest and binds this email address to them.
 async fn registered(node: &Node, email: &str) -> String {
     let id = node.guest().await;
     let (email, purpose, player) = (email.parse().unwrap(), Purpose::Bind, id.parse().unwrap());

@@ -1,4 +1,4 @@
-//! The routes, asked as web clients ask them.
+//! Tests of the rule set routes, called as web clients call them.
 
 use serde_json::{Value, json};
 
