@@ -1,12 +1,12 @@
-//! Teams as clients send them (contract 5.1), checked and normalized at the edge.
+//! Validation and normalisation of the teams that clients send (contract 5.1).
 //!
-//! A team is read once, before it is proposed. What passes has only known keys, ids for every pet,
-//! and fits the log; queue, room and battle share that one text. What fails gives the messages that
-//! clients show, all of them, in the order of the schema's fields. Whether the named species, skills
-//! and marks exist is a question to the pack, which [`gate`] asks with all other checks.
+//! A team is parsed once, before it is proposed. A valid team has only known keys and an id for every pet, and fits in
+//! the Raft log. The queue, room and battle all share that one text. An invalid team yields all the messages that
+//! clients show, in the order of the schema's fields. [`gate`] runs the remaining checks, including whether the
+//! species, skills and marks exist in the pack.
 //!
-//! Beyond the contract, names have at most 64 characters, `maxHp` has an upper bound, and the whole
-//! text must fit its place in the log; each is a validation message like the others.
+//! In addition to the contract, names are limited to 64 characters, `maxHp` has an upper bound, and the whole text has
+//! a size limit. These are reported like any other validation error.
 
 pub mod gate;
 mod reader;
@@ -22,7 +22,7 @@ use utoipa::ToSchema;
 use self::reader::Reader;
 use super::view::Number;
 
-/// Every key that a `joinMatchmaking` payload may have at any depth; others are dropped (contract 5.1).
+/// All keys that a `joinMatchmaking` payload may have, at any depth. Others are dropped (contract 5.1).
 pub const KEYS: &[&str] = &[
     "playerSchema",
     "ruleSetId",
@@ -48,43 +48,43 @@ pub const KEYS: &[&str] = &[
     "spd",
     "spe",
 ];
-/// Pets in a team.
+/// Maximum number of pets in a team.
 pub const PETS_MAX: usize = 6;
-/// Skills of a pet.
+/// Maximum number of skills per pet.
 pub const SKILLS_MAX: usize = 5;
-/// Characters of a player's or pet's name in a team.
+/// Maximum length of a player's or pet's name in a team, in characters.
 pub const NAME_CHARS_MAX: usize = 64;
-/// Largest `maxHp` a team may ask for: keeps all arithmetic on life in range.
+/// Maximum `maxHp` in a team, which keeps all HP arithmetic in range.
 pub const MAX_HP_MAX: u32 = 1_000_000_000;
 
-/// The details of a refusal because the pack lacks something a team names.
+/// Error details for a team that refers to something missing from the pack.
 pub const UNKNOWN_DATA: &str = "Failed to validate player data";
 
-/// Why a team is refused.
+/// Error returned for an invalid team.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TeamError {
-    /// The payload is no team: what is wrong, in the order of the schema.
+    /// The payload does not match the schema. The messages are in the order of its fields.
     #[error("Invalid player data: {}", .0.join(", "))]
     Invalid(Vec<String>),
-    /// A team, but of another player.
+    /// The team belongs to another player.
     #[error("PLAYER_ID_MISMATCH")]
     PlayerIdMismatch,
 }
 
-/// A checked team; serialized, it is the text that the log keeps.
+/// A validated team. Its serialised form is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Team {
-    /// Shown to the opponent.
+    /// Name shown to the opponent.
     pub name: String,
-    /// Whose.
+    /// The team's owner.
     pub id: PlayerId,
-    /// The first one starts the battle.
+    /// The pets. The first one starts the battle.
     pub team: Vec<Pet>,
 }
 
-/// One pet of a team.
+/// A pet in a team.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "the names are the contract's; contract 5.1 says what they are")]
+#[expect(missing_docs, reason = "the fields are defined in contract 5.1")]
 pub struct Pet {
     pub name: String,
     pub id: NanoId,
@@ -110,7 +110,7 @@ pub struct Pet {
 
 /// One value for each of the six stats.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(missing_docs, reason = "names of the contract")]
+#[expect(missing_docs, reason = "the names are defined by the contract")]
 pub struct StatPoints {
     pub hp: u32,
     pub atk: u32,
@@ -121,16 +121,16 @@ pub struct StatPoints {
 }
 
 impl StatPoints {
-    /// Each value with its name.
+    /// Returns each value with the name of its stat.
     pub fn named(&self) -> [(&'static str, u32); 6] {
         let Self { hp, atk, def, spa, spd, spe } = *self;
         [("hp", hp), ("atk", atk), ("def", def), ("spa", spa), ("spd", spd), ("spe", spe)]
     }
 }
 
-/// What a pet is; the built-in rules ignore it.
+/// Gender of a pet. The built-in rules ignore it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[expect(missing_docs, reason = "names of the contract")]
+#[expect(missing_docs, reason = "the names are defined by the contract")]
 pub enum Gender {
     NoGender,
     Male,
@@ -144,9 +144,9 @@ impl Gender {
 
 macro_rules! natures {
     ($($name:ident),* $(,)?) => {
-        /// Raises one stat and lowers another, or does nothing.
+        /// Nature of a pet. It raises one stat and lowers another, or has no effect.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-        #[expect(missing_docs, reason = "names of the contract")]
+        #[expect(missing_docs, reason = "the names are defined by the contract")]
         pub enum Nature { $($name),* }
 
         impl Nature {
@@ -161,8 +161,8 @@ natures!(
     Quirky,
 );
 
-/// Reads a `joinMatchmaking` payload, bare or wrapped as `{playerSchema, ruleSetId}` (contract 3.9),
-/// of the connected `player`, and gives the text for the log. `fresh` draws ids for pets without one.
+/// Parses `player`'s `joinMatchmaking` payload, bare or wrapped as `{playerSchema, ruleSetId}` (contract 3.9), and
+/// returns the text for the Raft log. `fresh` generates ids for pets without one.
 pub fn normalize(
     payload: Option<&Value>,
     player: PlayerId,
@@ -172,7 +172,7 @@ pub fn normalize(
     normalized(payload, player, fresh).map(|(_, text)| text)
 }
 
-/// A `PlayerSchema` of this player, and its text for the log.
+/// Parses `player`'s `PlayerSchema`, and returns the team and its text for the Raft log.
 fn normalized(
     schema: Option<&Value>,
     player: PlayerId,
@@ -182,7 +182,7 @@ fn normalized(
     if team.id != player {
         return Err(TeamError::PlayerIdMismatch);
     }
-    let text = serde_json::to_string(&team).expect("a team has only texts and numbers");
+    let text = serde_json::to_string(&team).expect("a team contains only strings and numbers");
     if text.len() > TEAM_BYTES_MAX {
         let message = format!("Team must contain at most {TEAM_BYTES_MAX} byte(s)");
         return Err(TeamError::Invalid(vec![message]));
@@ -190,13 +190,13 @@ fn normalized(
     Ok((team, text))
 }
 
-/// Whether this is a valid list of pets.
+/// Whether `pets` is a valid list of pets.
 pub(crate) fn is_pet_list(pets: &Value) -> bool {
     let schema = serde_json::json!({"name": "?", "team": pets});
     read(Some(&schema), &mut || NanoId::from_entropy(&[0; 32])).is_ok()
 }
 
-/// Reads a `PlayerSchema`, drops what it doesn't know and gives every pet an id of its own.
+/// Parses a `PlayerSchema`, dropping unknown keys and giving every pet a unique id.
 pub(crate) fn read(
     payload: Option<&Value>,
     fresh: &mut dyn FnMut() -> NanoId,

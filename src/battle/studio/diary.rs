@@ -1,4 +1,4 @@
-//! What happened in a battle by a studio's own rules, as their authors play it again.
+//! Log of the calls made to a battle's scripted rules, which their authors can replay.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use serverv2_rules::record::{Deed, Moment, Played, RECORD_FORMAT, Record, Step};
 use serverv2_rules::{Order, Pool};
 
-/// See the module's text.
+/// The calls that have advanced a scripted battle.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Diary {
     start: Option<Moment>,
@@ -15,7 +15,7 @@ pub(super) struct Diary {
 }
 
 impl Diary {
-    /// The rules are asked this now.
+    /// Records a call to the rules.
     pub(super) fn write(&mut self, moment: Moment, order: &Order<'_>) {
         let (seat, deed) = match order {
             Order::Start { .. } => {
@@ -37,7 +37,7 @@ impl Diary {
         self.steps.push(Step { moment, seat, deed, reason });
     }
 
-    /// All of it; nothing before the battle has begun.
+    /// Returns the complete record, or `None` if the battle has not started.
     pub(super) fn record(
         &self,
         pool: &Arc<Pool>,

@@ -1,4 +1,4 @@
-//! Reads rules from a pack's folder, and packs them for the log.
+//! Loads scripted rules from a pack directory, and encodes them for the Raft log.
 
 use std::io::{Read, Write};
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use super::super::pack::manifest::{self, ManifestText};
 use super::super::rulesets::{self, RuleSets};
 use crate::text;
 
-/// Bytes of one file.
+/// Maximum size of one file, in bytes.
 const FILE_BYTES_MAX: u64 = BUNDLE_BYTES_MAX;
 
 #[derive(Deserialize)]
@@ -25,7 +25,7 @@ struct Manifest {
     rules: Option<String>,
 }
 
-/// `None`: it is broken, and that of a pack of data, whose reader says what is wrong with it.
+/// Parses the manifest. Returns `None` for an invalid manifest of a data pack, whose own loader reports the error.
 fn manifest(folder: &Path) -> Result<Option<Manifest>, PackError> {
     let text = ManifestText::in_folder(folder)?;
     match text.parse() {
@@ -34,7 +34,7 @@ fn manifest(folder: &Path) -> Result<Option<Manifest>, PackError> {
     }
 }
 
-/// The rules in this folder; `None` if the pack there brings none.
+/// Loads the rules in a pack directory. Returns `None` if the pack has no scripted rules.
 pub fn read(folder: &Path) -> Result<Option<Bundle>, PackError> {
     let read = |name: &str| {
         let bytes = text::file::read_bytes(&folder.join(name), FILE_BYTES_MAX);
@@ -48,11 +48,11 @@ pub fn read(folder: &Path) -> Result<Option<Bundle>, PackError> {
         .components()
         .all(|part| matches!(part, std::path::Component::Normal(_) | std::path::Component::CurDir));
     if !is_below {
-        let reason = format!("\"rules\" must name a file in the pack's folder, not {file:?}");
+        let reason = format!("\"rules\" must name a file inside the pack directory, not {file:?}");
         return Err(refuse(manifest::FILE, None, reason));
     }
     let source = read(&file).map_err(|reason| refuse(&file, None, reason))?;
-    // Without it, exceptions name lines of the bundle.
+    // The source map is optional. Without it, exceptions refer to lines of the bundle.
     let map = read(&format!("{file}.map")).ok().map(Into::into);
     let (id, version) = (manifest.id, manifest.version);
     let name = Path::new(&file).file_name().unwrap_or_default().to_string_lossy().into_owned();
@@ -62,7 +62,7 @@ pub fn read(folder: &Path) -> Result<Option<Bundle>, PackError> {
     bundle.checked().map(Some).map_err(|error| refuse(&file, None, error.to_string()))
 }
 
-/// The files that a change of the rules in this folder changes.
+/// Returns the files to watch for changes to the rules in this directory.
 pub fn files(folder: &Path) -> Vec<PathBuf> {
     let rules = manifest(folder).ok().flatten().and_then(|manifest| manifest.rules);
     let rules = rules.into_iter().flat_map(|file| [folder.join(&file), folder.join(file + ".map")]);
@@ -70,16 +70,16 @@ pub fn files(folder: &Path) -> Vec<PathBuf> {
     std::iter::once(folder.join(manifest::FILE)).chain(rules).chain(rule_sets).collect()
 }
 
-/// The bundle as the log keeps it.
+/// Encodes a bundle for the Raft log.
 pub fn deflate(bundle: &Bundle) -> std::io::Result<Vec<u8>> {
     let mut encoder = DeflateEncoder::new(Vec::new(), Compression::best());
     encoder.write_all(&serde_json::to_vec(bundle)?)?;
     encoder.finish()
 }
 
-/// What [`deflate`] made; `None`: something else did.
+/// Decodes the output of [`deflate`]. Returns `None` for any other input.
 pub fn inflate(packed: &[u8]) -> Option<Bundle> {
-    // Texts in JSON are at most six times as long.
+    // JSON escaping makes a string at most six times longer.
     let mut text = Vec::new();
     DeflateDecoder::new(packed).take(6 * BUNDLE_BYTES_MAX).read_to_end(&mut text).ok()?;
     serde_json::from_slice(&text).ok()

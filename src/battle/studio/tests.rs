@@ -1,4 +1,4 @@
-//! Battles by rules of all kinds, as replicas play them and clients hear of them.
+//! Tests of scripted battles, run through replicas and observed by test clients.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ mod parity;
 
 const HARBOUR: &str = include_str!("../../../examples/harbour/rules.js");
 
-/// Counts up to four, one after the other; each number is told to the other player alone.
+/// Rules in which the players take turns counting to four. Each number is sent only to the other player.
 const COUNTING: &str = "module.exports = {
   start: () => ({ n: 0 }),
   choices: (state, seat) => (seat === state.n % 2 ? [{ add: 1, of: 'a' }, 'throw'] : []),
@@ -34,7 +34,7 @@ const COUNTING: &str = "module.exports = {
   end: (state) => (state.n === 4 ? { winner: 1, reason: 'counted' } : null),
 };";
 
-/// A client that patches its copy.
+/// A test client that applies deltas to its copy of the state.
 struct Client {
     id: SocketId,
     heard: Mutex<Vec<Value>>,
@@ -47,7 +47,7 @@ impl Client {
         Arc::new(Self { id, heard: Mutex::default(), copy: Mutex::new(json!({})) })
     }
 
-    /// The types of all messages so far.
+    /// Returns the types of all messages received.
     fn types(&self) -> Vec<String> {
         self.heard.lock().iter().map(|it| it["type"].as_str().unwrap().to_owned()).collect()
     }
@@ -61,7 +61,7 @@ impl Audience for Client {
     fn battle_event(&self, message: &OnWire<'_>) {
         let message = json!(message);
         let mut heard = self.heard.lock();
-        assert_eq!(message["sequenceId"], heard.len(), "no number is missing");
+        assert_eq!(message["sequenceId"], heard.len(), "no sequence id is missing");
         if let Some(delta) = message.get("stateDelta") {
             patch(&mut self.copy.lock(), delta);
         }
@@ -144,7 +144,7 @@ impl Table {
         let listener = said.clone();
         self.replica.on_input(number, Box::new(move |result| *listener.lock() = result.cloned()));
         let said = said.lock().take();
-        said.expect("it was consumed")
+        said.expect("the input was consumed")
     }
 
     fn choose(&mut self, seat: Seat, choice: &Value) -> Verdict {
@@ -154,7 +154,7 @@ impl Table {
         }
     }
 
-    /// Each client's copy is what the rules show its player.
+    /// Asserts that each client's copy equals its player's view.
     fn check_copies(&self) {
         for (seat, client) in Seat::BOTH.into_iter().zip(&self.clients) {
             let mut view = json!(self.replica.battle().look(Viewer::Player(seat)));
@@ -171,7 +171,7 @@ fn rule_sets_travel_with_the_rules_and_make_another_pack() {
     write("pack.json", r#"{"id": "p", "rules": "rules.js"}"#);
     write("rules.js", "module.exports = {};");
     let bare = pack::read(folder.path()).unwrap().unwrap();
-    // Clusters know rules by such digests.
+    // Clusters refer to rules by this digest, so it must not change.
     assert_eq!(reference(&bare).digest.to_string(), "c03dce1942e2");
 
     std::fs::create_dir(folder.path().join("rulesets")).unwrap();
@@ -206,7 +206,7 @@ fn a_whole_battle_reaches_clients_as_the_built_in_ones_do() {
         table.check_copies();
         while table.replica.end().is_none() {
             let asked = table.replica.progress().pending.clone();
-            let choice = table.replica.available(asked[0]).pop().expect("he is asked");
+            let choice = table.replica.available(asked[0]).pop().expect("the player has a choice");
             let text = choice.to_log().into();
             let said = table.input(Input::Select(asked[0], text));
             assert_eq!(said, InputResult::Choice(Verdict::Accepted));
@@ -255,7 +255,7 @@ fn nobody_hears_that_there_is_a_message_for_the_other() {
 fn rules_that_fail_stop_the_battle_and_say_where() {
     let mut table = Table::of(COUNTING);
     table.choose(Seat::A, &json!("throw"));
-    let fault = table.replica.fault().expect("it has failed").to_owned();
+    let fault = table.replica.fault().expect("the rules have failed").to_owned();
     assert!(fault.starts_with("Error: thrown on purpose\n    at choose (rules.js:5:"), "{fault}");
     assert!(fault.ends_with("when player 0 chose \"throw\" (input 3)"), "{fault}");
     assert!(table.replica.progress().pending.is_empty());

@@ -1,8 +1,8 @@
-//! Decides whether a team may enter a battle. The queue, private rooms and the recheck after a change of pack all call
-//! [`admit`], for every engine.
+//! Team admission: decides whether a team may enter a battle. The queue, private rooms and the recheck after a pack
+//! change all call [`admit`], for every engine.
 //!
-//! The checks run in this order: the format, the pack's data, the rule set's `[team]`, the rules' `checkTeam`. A team
-//! that a check applies to and that can't be parsed is refused.
+//! The checks run in this order: the format, the pack's data, the rule set's `[team]` table, and the rules'
+//! `checkTeam`. A team is rejected if a check applies to it and it cannot be parsed for that check.
 
 use std::sync::Arc;
 
@@ -16,28 +16,28 @@ use crate::battle::pack::Pack;
 use crate::battle::rulesets::{Complaint, RuleSet};
 use crate::text;
 
-/// What an engine's teams look like.
+/// Team format of an engine.
 #[derive(Clone, Copy)]
 pub enum TeamFormat<'a> {
-    /// A `PlayerSchema` with pets of this pack.
+    /// A `PlayerSchema` with pets from this pack.
     Builtin(&'a Pack),
-    /// Whatever a studio's rules take.
+    /// Any format that the scripted rules accept.
     Studio {
-        /// The rules have `wire: 'battle'`: their clients are those of the built-in game.
+        /// Whether the rules have `wire: 'battle'`, which means that they use the built-in game's clients.
         has_battle_wire: bool,
-        /// What the rules' own `teams` look like.
+        /// Format of the rules' sample `teams`.
         samples: Samples,
     },
 }
 
-/// What the ready-made `teams` of a studio's rules say about the format of all its teams.
+/// Format of the sample `teams` that scripted rules export, which implies the format of all their teams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Samples {
-    /// There are none.
+    /// The rules export no sample teams.
     Absent,
-    /// Each is a list of `PetSchema`, so every team must be.
+    /// Each sample is a list of `PetSchema`, so every team must be.
     Pets,
-    /// The game has a format of its own.
+    /// The game has its own format.
     Other,
 }
 
@@ -45,7 +45,7 @@ impl Samples {
     /// Classifies the rules' `teams`.
     pub fn of(teams: &[Json]) -> Self {
         match teams {
-            // Rules that export none are reported with the one team `null`.
+            // Rules that export no teams are reported as having the single team `null`.
             [] | [Json::Null] => Self::Absent,
             _ if teams.iter().all(super::is_pet_list) => Self::Pets,
             _ => Self::Other,
@@ -53,37 +53,37 @@ impl Samples {
     }
 }
 
-/// A team as a player presents it.
+/// A team submitted by a player, before validation.
 #[derive(Clone, Debug)]
 pub struct Candidate {
     player: PlayerId,
-    /// The `PlayerSchema` around the team, if the client sent anything.
+    /// The `PlayerSchema` that contains the team, if the client sent anything.
     schema: Option<Json>,
-    /// The team with the keys that the server doesn't know. `None`: it is too large or unreadable with them.
+    /// The team including keys unknown to the server, or `None` if it is too large or unparsable with them.
     whole: Option<Json>,
 }
 
 impl Candidate {
-    /// From the payload of `joinMatchmaking`, wrapped or bare.
+    /// Creates a candidate from a wrapped or bare `joinMatchmaking` payload.
     pub fn queued(player: PlayerId, payload: Option<&Json>, whole: Option<Json>) -> Self {
         let schema = payload.map(|payload| payload.get("playerSchema").unwrap_or(payload));
         Self { player, schema: schema.cloned(), whole }
     }
 
-    /// From a team without a `PlayerSchema`, as private rooms get it.
+    /// Creates a candidate from a team without a `PlayerSchema`, as sent to private rooms.
     pub fn named(player: PlayerId, name: &str, team: Json) -> Self {
         let schema = json!({"name": name, "id": player, "team": team});
         Self { player, schema: Some(schema), whole: Some(team) }
     }
 
-    /// From the text that the log keeps, whichever engine it was admitted for.
+    /// Creates a candidate from a team text in the Raft log, whichever engine admitted it.
     pub fn stored(player: PlayerId, name: &str, text: &str) -> Self {
         let builtin = builtin_team(text);
         Self::named(player, builtin.as_ref().map_or(name, |it| &it.name), stored_team(text))
     }
 }
 
-/// The team in a text of the log: for the built-in engine it stands in a `PlayerSchema` there.
+/// Extracts the team from its text in the Raft log. For the built-in engine, that text is a whole `PlayerSchema`.
 pub fn stored_team(text: &str) -> Json {
     match builtin_team(text) {
         Some(builtin) => json!(builtin.team),
@@ -91,56 +91,57 @@ pub fn stored_team(text: &str) -> Json {
     }
 }
 
-/// Only an object counts: serde would also read a list as the struct.
+/// Parses a built-in team. Requires an object, because serde would also accept an array for the struct.
 fn builtin_team(text: &str) -> Option<Team> {
     serde_json::from_str(text).ok().filter(|_| text.starts_with('{'))
 }
 
-/// Which checks apply.
+/// Purpose of a team, which selects the checks to run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// A battle that the server plays: all of them.
+    /// A battle that the server runs: all checks.
     Battle,
-    /// A battle that browsers play with their own data and rules: the format and the rule set.
+    /// A battle that browsers run with their own data and rules: the format and the rule set.
     PeerBattle,
-    /// A seat in a private room, before its player is ready: the format.
+    /// A seat in a private room, before its player is ready: only the format.
     Seat,
 }
 
-/// A team that has passed.
+/// A team that has passed the checks.
 #[derive(Clone, Debug)]
 pub struct Admitted {
-    /// The text for the log.
+    /// Team text for the Raft log.
     pub team: Arc<str>,
-    /// The rule set that it was checked by.
+    /// The rule set against which the team was checked.
     pub rule_set: Arc<RuleSet>,
-    /// A client without rule sets plays the built-in casual one: with any valid pets, and with the clocks of the settings.
+    /// Whether a legacy client is using the built-in casual rule set. It may use any valid pets, and gets the clocks
+    /// from the server settings.
     pub is_legacy: bool,
 }
 
-/// Why a team is refused. The text is for players.
+/// Reason for rejecting a team. The message is shown to players.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refused {
-    /// It doesn't have the format.
+    /// The team has an invalid format.
     #[error(transparent)]
     Format(#[from] TeamError),
-    /// It names something that the pack lacks.
+    /// The team refers to something missing from the pack.
     #[error("{UNKNOWN_DATA}")]
     UnknownData,
-    /// Everything that the rule set objects to; never empty. The text has the first.
+    /// All violations of the rule set, never empty. The message shows the first.
     #[error("TEAM_VALIDATION_FAILED: {}", .0.first().map_or("", |first| &first.message))]
     RuleSet(Vec<Complaint>),
-    /// The text of `checkTeam`.
+    /// The message returned by `checkTeam`.
     #[error("{0}")]
     Rules(String),
-    /// The rule set was chosen under another pack.
+    /// The rule set was chosen under another pack and does not exist in this one.
     #[error("The rule set {0} no longer exists")]
     RuleSetGone(RuleSetId),
 }
 
-/// Checks a team and gives its text for the log. `fresh` draws ids for pets without one.
+/// Validates a team and returns its text for the Raft log. `fresh` generates ids for pets without one.
 ///
-/// With a studio's rules this blocks until they have answered.
+/// With scripted rules, this blocks until they reply.
 pub fn admit(
     engine: &dyn BattleEngine,
     candidate: &Candidate,
@@ -175,7 +176,7 @@ pub fn admit(
                         true => with_ids(team, &pets),
                         false => team.clone(),
                     };
-                    // Where the unknown keys can't be stored, they are dropped as for the built-in engine.
+                    // If the team cannot be stored with its unknown keys, drop them as the built-in engine does.
                     let whole = candidate.whole.as_ref().map(with_ids);
                     let whole = whole.filter(|team| storable(team).is_ok());
                     whole.unwrap_or_else(|| json!(pets.team))
@@ -194,7 +195,8 @@ pub fn admit(
     Ok(Admitted { team: text.into(), rule_set, is_legacy })
 }
 
-/// A studio's clients may leave out the player's name and id, or send the team alone.
+/// Builds a complete `PlayerSchema`. Clients of scripted games may omit the player's name and id, or send only the
+/// team.
 fn studio_schema(candidate: &Candidate) -> Json {
     let mut schema = match candidate.schema.clone() {
         Some(Json::Object(schema)) => schema,
@@ -205,7 +207,7 @@ fn studio_schema(candidate: &Candidate) -> Json {
     schema.into()
 }
 
-/// Whether a team that is no list of valid pets is refused. Otherwise it is up to `checkTeam`.
+/// Whether a team must be a list of valid pets. Otherwise, validation is left to `checkTeam`.
 fn needs_pets(has_battle_wire: bool, samples: Samples, rule_set: &RuleSet, team: &Json) -> bool {
     let is_pet =
         |member: &Json| member["species"].as_str().is_some_and(|id| id.starts_with("pet_"));
@@ -215,7 +217,8 @@ fn needs_pets(has_battle_wire: bool, samples: Samples, rule_set: &RuleSet, team:
         Samples::Pets => true,
         Samples::Other => false,
     };
-    // Every pack has the built-in rule sets, also a game without pets, to which their `[team]` means nothing.
+    // Every pack has the built-in rule sets, including games without pets, to which their `[team]` table does not
+    // apply.
     let is_meant = has_battle_wire || has_pets || !rule_set.is_built_in();
     by_game || rule_set.has_team_rules() && is_meant
 }
@@ -229,19 +232,19 @@ fn with_ids(team: &Json, pets: &Team) -> Json {
     team
 }
 
-/// The text of a studio's team, if the log and every database can keep it.
+/// Serialises a team for scripted rules, checking that the Raft log and every database can store it.
 fn storable(team: &Json) -> Result<String, TeamError> {
     check_texts(team)?;
     Some(team.to_string()).filter(|text| text.len() <= TEAM_BYTES_MAX).ok_or_else(too_large)
 }
 
 fn check_texts(team: &Json) -> Result<(), TeamError> {
-    let has_nul = || invalid("a text holds a NUL character (U+0000)".to_owned());
+    let has_nul = || invalid("a string contains a NUL character (U+0000)".to_owned());
     text::is_all_lasting(team).then_some(()).ok_or_else(has_nul)
 }
 
 fn too_large() -> TeamError {
-    invalid(format!("a team has at most {TEAM_BYTES_MAX} bytes"))
+    invalid(format!("a team must be at most {TEAM_BYTES_MAX} bytes"))
 }
 
 fn invalid(message: String) -> TeamError {

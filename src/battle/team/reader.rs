@@ -1,4 +1,4 @@
-//! Reads a `PlayerSchema` field by field, and collects the messages that clients show.
+//! Parses a `PlayerSchema` field by field, and collects the validation messages that clients show.
 
 use serde_json::{Map, Value};
 use serverv2_machine::{NanoId, PlayerId};
@@ -6,15 +6,16 @@ use serverv2_machine::{NanoId, PlayerId};
 use super::{Gender, MAX_HP_MAX, NAME_CHARS_MAX, Nature, PETS_MAX, Pet, SKILLS_MAX, StatPoints};
 use crate::battle::view::Number;
 
-/// Messages of one refusal; a six-pet team with every field wrong has fewer. The rest is left out.
+/// Maximum number of messages in one rejection. Further ones are dropped. A six-pet team with every field invalid has
+/// fewer.
 pub(super) const MESSAGES_MAX: usize = 300;
-/// Effort values of a pet, together.
+/// Maximum sum of a pet's effort values.
 const EVS_SUM_MAX: f64 = 510.0;
 
-/// A pet and the id it came with.
+/// A parsed pet and the id that the client gave it, if any.
 type PetDraft = (Option<NanoId>, Pet);
 
-/// Collects messages while it reads; every reading function gives `None` if it left one.
+/// Parser that accumulates validation messages. Each method returns `None` if it added one.
 pub(super) struct Reader {
     pub(super) messages: Vec<String>,
 }
@@ -27,7 +28,7 @@ impl Reader {
         None
     }
 
-    /// All fields are read before any is unwrapped, so that all messages are given.
+    /// Parses all fields before unwrapping any, so that all messages are collected.
     pub(super) fn team(
         &mut self,
         value: Option<&Value>,
@@ -64,7 +65,7 @@ impl Reader {
         let id = id?;
         let pet = Pet {
             name: name?,
-            // Replaced by an id that is nobody else's once all pets are read.
+            // Placeholder, replaced by a unique id once all pets are parsed.
             id: id.unwrap_or_else(|| NanoId::from_entropy(&[0; 32])),
             species: species?.to_owned(),
             level: level?,
@@ -160,7 +161,7 @@ impl Reader {
         if number > f64::from(max) {
             self.say::<()>(format!("Number must be less than or equal to {max}"));
         }
-        // Exact: it is whole and between two numbers of this type.
+        // The cast is exact, because the number is an integer within `u32` bounds.
         (self.messages.len() == before).then_some(number as u32)
     }
 
@@ -172,11 +173,12 @@ impl Reader {
             }
             return self.say("Number must be greater than 0");
         }
-        // Nothing whole lies between 0 and 1, so the lower bound says nothing new.
+        // A value between 0 and 1 already fails the integer check, so a lower bound of 1 would only add a redundant
+        // message.
         self.in_range(number, 0, MAX_HP_MAX)
     }
 
-    /// The sum is checked whenever it can be reckoned, even if a value is out of range.
+    /// Parses the six stat values. The sum is checked whenever it can be computed, even if a value is out of range.
     fn points(
         &mut self,
         value: Option<&Value>,
@@ -233,7 +235,7 @@ impl Reader {
         }
         let mut items = Vec::new();
         for value in values {
-            // A full list of messages ends the reading: what follows could not be told.
+            // Stop at the message limit, because further errors could not be reported.
             if self.messages.len() >= MESSAGES_MAX {
                 break;
             }

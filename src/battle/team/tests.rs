@@ -1,4 +1,4 @@
-//! What teams may be, and what clients read about those that may not.
+//! Tests for valid teams, and for the messages that clients get for invalid ones.
 
 use serde_json::json;
 
@@ -24,7 +24,7 @@ fn team(pets: &[Value]) -> Value {
     json!({"name": "Ann", "id": ANN, "team": pets})
 }
 
-/// Fresh ids `000…1`, `000…2` and so on.
+/// Returns a generator of the ids `000…1`, `000…2` and so on.
 fn fresh() -> impl FnMut() -> NanoId {
     let mut count = 0;
     move || {
@@ -45,7 +45,7 @@ fn messages(payload: &Value) -> Vec<String> {
     }
 }
 
-/// The example pet with one field set, or removed by null.
+/// Returns the example pet with one field set, or removed if the value is null.
 fn rex_with(key: &str, value: Value) -> Value {
     let mut pet = rex();
     match value {

@@ -1,4 +1,4 @@
-//! Calls the rules, and turns each answer into messages, offers, clock changes and an outcome.
+//! Calls the rules, and turns each reply into messages, offered choices, clock changes and an outcome.
 
 use std::fmt::Write as _;
 use std::sync::Arc;
@@ -17,24 +17,25 @@ use super::super::described;
 use super::sight::{Shown, Then, eye};
 use super::{Status, StudioBattle};
 
-/// CPU limit of one call on the node whose verdict counts.
+/// CPU limit of one call on the node whose verdict is authoritative.
 const CALL_MAX: Duration = Duration::from_secs(1);
-/// Each further call of one input gets a seed of its own.
+/// Offset added to the draw number for each further call within one input, so that each call gets its own seed.
 const NEXT_CALL: u32 = 1 << 16;
 
-/// The seed, time and wanted views of a call.
+/// Builds the context of a call: its seed, time and requested views.
 pub(super) fn moment<'a>(seed: &'a str, now: u64, views: &'a [Eye]) -> Moment<'a> {
     Moment { seed, now, views, state: false, check: false, lazy: true }
 }
 
-/// The outcome's reason for a word of the rules.
+/// Maps an end reason given by the rules to an `EndReason`.
 fn reason_of(word: &str) -> EndReason {
     let known = [EndReason::AllPetFainted, EndReason::Surrender, EndReason::TotalTimeTimeout];
     known.into_iter().find(|it| reason_on_wire(*it) == word).unwrap_or(EndReason::Rules)
 }
 
 impl StudioBattle {
-    /// Calls the rules and sends what came of it. `actor`: whose clock it stops, and whether by a timeout.
+    /// Calls the rules and emits the resulting messages. `actor` is the seat whose clock the call stops, and whether a
+    /// timeout caused it.
     pub(super) fn play(
         &mut self,
         order: &Order<'_>,
@@ -62,7 +63,8 @@ impl StudioBattle {
         }
     }
 
-    /// The CPU limit of a call that takes this many views. It covers those of both players; the report's is extra.
+    /// Returns the CPU limit of a call that computes this many views. The base limit covers both players' views, and
+    /// the report's view gets extra time.
     pub(super) fn limit(&self, views: usize) -> Duration {
         let limit = CALL_MAX * self.patience;
         if views > Seat::BOTH.len() { limit + limit / 2 } else { limit }
@@ -78,12 +80,12 @@ impl StudioBattle {
     fn fail(&mut self, fault: &Fault, order: &Order<'_>, call: Call) {
         let mut text = described(fault, self.pool.bundle());
         _ = match order {
-            Order::Start { .. } => write!(text, "\nwhen the battle began"),
+            Order::Start { .. } => write!(text, "\nwhen the battle started"),
             Order::Choose { seat, choice } => {
                 write!(text, "\nwhen player {seat} chose {choice} (input {})", call.input)
             }
             Order::Timeout { seat } => {
-                write!(text, "\nwhen the time of player {seat} was up (input {})", call.input)
+                write!(text, "\nwhen player {seat} timed out (input {})", call.input)
             }
             _ => write!(text, "\nat input {}", call.input),
         };
@@ -101,10 +103,10 @@ impl StudioBattle {
     ) {
         let Answer { messages, choices, end, log, views, warnings, .. } = answer;
         for warning in warnings {
-            seldom!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably have a mistake");
+            seldom!(warn, ""; battle.id = %self.battle_id, warning, "the rules probably contain a mistake");
         }
         for line in log {
-            tracing::debug!(battle.id = %self.battle_id, line, "the rules wrote to their console");
+            tracing::debug!(battle.id = %self.battle_id, line, "console output from the rules");
         }
         self.views.get_mut().advance(views);
         let was_asked = Seat::BOTH.map(|seat| !self.offers[seat.index()].is_empty());
@@ -112,7 +114,7 @@ impl StudioBattle {
         if let Some(long) = self.offers.iter().flatten().find(|it| it.len() > SELECTION_BYTES_MAX) {
             let bytes = long.len();
             self.fault = Some(format!(
-                "a choice has {bytes} bytes of JSON, and may have {SELECTION_BYTES_MAX}: {:.100}…",
+                "a choice has {bytes} bytes of JSON, but the limit is {SELECTION_BYTES_MAX}: {:.100}…",
                 &**long
             ));
             return;
@@ -124,14 +126,14 @@ impl StudioBattle {
             self.outcome = Some(Outcome { winner, reason: reason_of(&end.reason) });
             self.end_reason = Some(end.reason.clone());
         } else if self.offers.iter().all(Vec::is_empty) {
-            self.fault = Some("nobody may choose anything, and the battle has not ended".into());
+            self.fault = Some("no player has a choice, but the battle has not ended".into());
             return;
         } else {
             self.turn_clocks(was_asked, actor);
         }
         let tells_end = messages.iter().any(|message| message.kind == "BATTLE_END");
         let end = end.filter(|_| !tells_end);
-        // Leaving ends the battle, so nobody is asked then.
+        // Leaving ends the battle, so it prompts no player.
         let asks = self.outcome.is_none() && !self.tells_all() && (begins || actor.is_some());
         let server_follows = end.is_some() || asks;
         if server_follows || !messages.is_empty() {
@@ -158,7 +160,7 @@ impl StudioBattle {
         }
     }
 
-    /// A player who is asked again gets their whole turn time; one who is not asked any more loses none.
+    /// A player who is prompted again gets their full turn time. The clock of a player who is no longer prompted stops.
     fn turn_clocks(&mut self, was_asked: [bool; 2], actor: Option<(Seat, bool)>) {
         for seat in Seat::BOTH {
             let acted = actor.filter(|(by, _)| *by == seat);
@@ -177,13 +179,13 @@ impl StudioBattle {
         self.say("BATTLE_END", &json!({"winner": winner, "reason": reason}), sink);
     }
 
-    /// Sends everybody a message of the server's own.
+    /// Emits a server-generated message to all viewers.
     fn say(&mut self, kind: &str, data: &Json, sink: &mut dyn Sink) {
         let message = self.number(None, kind, data.to_string().into());
         sink.message(message, self);
     }
 
-    /// Makes the next message.
+    /// Builds a message with the next sequence id.
     fn number(&mut self, only: Option<Seat>, kind: &str, data: Arc<str>) -> Message {
         let audience = Audience { only, unheard: self.unheard };
         let (sequence_id, event) = (self.next_sequence, What::Own { kind: kind.into(), data });

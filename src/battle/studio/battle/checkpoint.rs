@@ -1,4 +1,4 @@
-//! Saves and loads a scripted battle whose rules have `save` and `load`.
+//! Checkpoints of scripted battles whose rules export `save` and `load`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,12 +14,13 @@ use super::super::diary::Diary;
 use super::calls::moment;
 use super::{Status, StudioBattle};
 
-/// CPU time that the rules use between two checkpoints, at least. A rebuild repeats less than this, since it takes no views.
+/// Minimum CPU time that the rules use between two checkpoints. A rebuild repeats less work than this, because it
+/// computes no views.
 const INTERVAL: Duration = Duration::from_millis(50);
-/// The interval is at least this many times the cost of the last `save`, so that saving adds at most a quarter.
+/// The interval is at least this multiple of the cost of the last `save`, so that saving adds at most 25 %.
 const INTERVAL_PER_SAVE: u32 = 4;
 
-/// Everything that inputs change in a running battle.
+/// All state of a running battle that inputs change.
 #[derive(Serialize, Deserialize)]
 struct Saved {
     rules: Box<RawValue>,
@@ -45,13 +46,13 @@ impl StudioBattle {
             return None;
         }
         let saved = desk.save(&moment(&seed_of(&self.seed, self.last.0), self.last.1, &[]));
-        // `Ok(None)` means "not now": the rules are asked again after the next input.
+        // `Ok(None)` means that the rules cannot save now. They are called again after the next input.
         let saved = saved.transpose()?;
         self.saved_at = desk.cpu();
         self.save_cost = self.saved_at.saturating_sub(before);
         let rules = saved.inspect_err(|fault| {
             let fault = described(fault, self.pool.bundle());
-            seldom!(warn, ""; fault, "save() of the rules failed");
+            seldom!(warn, ""; fault, "the rules' save() failed");
         });
         let saved = Saved {
             rules: rules.ok()?,
@@ -77,7 +78,7 @@ impl StudioBattle {
         let answer = loaded.map_err(|fault| described(&fault, self.pool.bundle()))?;
         let offered = answer.choices.iter().map(|of_seat| of_seat.iter().map(|it| it.get()));
         if !offered.zip(&offers).all(|(now, before)| now.eq(before.iter().map(|it| &**it))) {
-            return Err("after load() the rules offer other choices than before save()".to_owned());
+            return Err("the rules offer different choices after load() than before save()".to_owned());
         }
         self.saved_at = desk.cpu();
         self.status = Status::On;

@@ -10,12 +10,12 @@ use super::super::super::selection;
 use super::super::super::view::View;
 use super::{SURRENDER, Status, StudioBattle};
 
-/// Choices of one player in one battle; then he may choose no more, and his time runs out. So nobody can use up a battle's
-/// inputs to escape a defeat.
+/// Maximum number of choices per player and battle. After that, the player's choices are rejected and their time runs
+/// out. This stops a player from exhausting the battle's inputs to avoid a defeat.
 const CHOICES_MAX: u32 = 2_000;
 
 impl StudioBattle {
-    /// What becomes of a choice, without doing anything.
+    /// Validates a choice without applying it. Returns the matching offer, or `None` for a surrender.
     pub(super) fn judged(
         &self,
         seat: Seat,
@@ -43,7 +43,7 @@ impl StudioBattle {
         if !self.tells_all() || payload == json!({"type": SURRENDER}) {
             return judged.map(|_| selection);
         }
-        // Existing clients get the answers of the built-in engine.
+        // Legacy clients get the same verdicts as from the built-in engine.
         let parsed = selection::parse(&payload, self.players[seat.index()]);
         let parsed = parsed.map_err(|_| Verdict::Malformed)?;
         if let Some(offer) = with_other_target(&self.offers[seat.index()], &payload) {
@@ -53,7 +53,7 @@ impl StudioBattle {
         judged.map(|_| selection).map_err(|verdict| self.unknown(seat, &parsed).unwrap_or(verdict))
     }
 
-    /// The refusal of a choice that names a skill or pet which is nowhere in the player's view.
+    /// Returns the verdict for a choice that names a skill or pet missing from the player's view.
     fn unknown(&self, seat: Seat, selection: &Selection) -> Option<Verdict> {
         fn items<'a>(of: &'a Json, key: &str) -> impl Iterator<Item = &'a Json> + use<'a> {
             of[key].as_array().into_iter().flatten()
@@ -75,7 +75,7 @@ impl StudioBattle {
     }
 }
 
-/// The offer that equals this choice. Keys may come in any order, and numbers compare as in JavaScript.
+/// Finds the offer that equals this choice. Key order is ignored, and numbers compare as in JavaScript.
 fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
     if let Some(offer) = offers.iter().find(|offer| ***offer == *choice) {
         return Some(offer.clone());
@@ -86,7 +86,7 @@ fn find(offers: &[Arc<str>], choice: &str) -> Option<Arc<str>> {
     offers.iter().find(is_it).cloned()
 }
 
-/// The offer of the same skill with the other target. As with the built-in engine, the skill's own target counts.
+/// Finds the offer of the same skill with the other target. As in the built-in engine, the skill's own target applies.
 fn with_other_target(offers: &[Arc<str>], choice: &Json) -> Option<Arc<str>> {
     let other = match choice.get("target")?.as_str()? {
         "self" => "opponent",

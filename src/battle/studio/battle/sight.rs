@@ -1,4 +1,4 @@
-//! Views of a scripted battle. The rules are asked for a view when somebody needs it, once for each state.
+//! Views of a scripted battle. The rules compute each view on demand, at most once per state.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ use super::super::described;
 use super::calls::moment;
 use super::{Status, StudioBattle};
 
-/// The input that usually starts a battle: the second `ready`. The preview draws from its seed.
+/// Number of the input that usually starts a battle: the second `ready`. The preview uses its seed.
 const USUAL_START: u32 = 2;
 
-/// The viewer as the rules know it.
+/// Converts a viewer to the rules' representation.
 pub(super) fn eye(viewer: Viewer) -> Eye {
     match viewer {
         Viewer::Player(seat) => Eye::Seat(seat.index()),
@@ -26,19 +26,19 @@ pub(super) fn eye(viewer: Viewer) -> Eye {
     }
 }
 
-/// Cached views, by [`Eye::name`].
+/// Cached views, keyed by [`Eye::name`].
 #[derive(Default)]
 pub(super) struct Views {
-    /// Of the current state.
+    /// Views of the current state.
     current: BTreeMap<String, Arc<Json>>,
-    /// The newest one of any earlier state: the rules' `changes` are applied to it.
+    /// Each viewer's latest view of an earlier state, to which the rules' `changes` are applied.
     earlier: BTreeMap<String, Arc<Json>>,
-    /// A copy of the battle that was started only to be looked at before the real start.
+    /// A throwaway copy of the battle, started only to compute views before the real start.
     preview: Option<Desk>,
 }
 
 impl Views {
-    /// The state has changed; these views came with it.
+    /// Moves to a new state, with the views that the rules returned for it.
     pub(super) fn advance(&mut self, views: BTreeMap<String, Json>) {
         self.earlier.append(&mut self.current);
         self.preview = None;
@@ -50,15 +50,16 @@ impl Views {
     }
 }
 
-/// What each viewer is shown between the messages of one call. A viewer without an entry sees the state after the call.
+/// Each viewer's intermediate view between the messages of one call. A viewer without an entry sees the state after the
+/// call.
 pub(super) struct Shown {
     views: BTreeMap<Eye, Arc<Json>>,
-    /// For each viewer, the message from which on they see the state after the call.
+    /// For each viewer, the index of the first message at which they see the state after the call.
     last: Vec<(Eye, usize)>,
 }
 
 impl Shown {
-    /// `server_follows`: a message of the server's comes after these, and carries the remaining difference.
+    /// `server_follows` means that a server-generated message follows these and carries the remaining delta.
     pub(super) fn new(
         views: &Views,
         eyes: &[Eye],
@@ -79,7 +80,7 @@ impl Shown {
         }
     }
 
-    /// Moves on to the message at this index, and takes its views.
+    /// Advances to the message at this index, and takes its views.
     pub(super) fn step(&mut self, at: usize, message: &mut Told) {
         for (eye, last) in &self.last {
             let whole = message.views.as_mut().and_then(|views| views.remove(eye.name()));
@@ -88,7 +89,7 @@ impl Shown {
             } else if let Some(view) = whole {
                 self.views.insert(*eye, Arc::new(view));
             } else if let Some(view) = self.views.get_mut(eye) {
-                // A path that does not fit is skipped: the last message corrects the view.
+                // A change with an invalid path is skipped. The last message corrects the view.
                 for change in message.changes.get(eye.name()).into_iter().flatten() {
                     change.apply(Arc::make_mut(view));
                 }
@@ -97,7 +98,7 @@ impl Shown {
     }
 }
 
-/// The battle at one of the messages of a call.
+/// The battle as of one message within a call.
 pub(super) struct Then<'a> {
     pub(super) battle: &'a StudioBattle,
     pub(super) shown: &'a Shown,
@@ -122,7 +123,7 @@ impl StudioBattle {
         View::Own(OwnView { state, sequence_id: (self.next_sequence - unheard).checked_sub(1) })
     }
 
-    /// Fetches the missing views of these viewers in one call. If that fails, each is fetched when it is needed.
+    /// Fetches these viewers' missing views in one call. If that fails, each is fetched on demand.
     pub(super) fn fetch_views(&mut self, eyes: &[Eye]) {
         let current = &self.views.get_mut().current;
         let missing = eyes.iter().copied().filter(|eye| !current.contains_key(eye.name()));
@@ -134,8 +135,8 @@ impl StudioBattle {
         }
     }
 
-    /// The view before the start. Existing clients look themselves up in it before they send `ready`, and only the rules
-    /// can make one. So a copy of the battle is started, and dropped when the real one starts.
+    /// Returns the view before the start. Legacy clients look themselves up in it before they send `ready`, and only
+    /// the rules can compute it. A copy of the battle is therefore started, and dropped when the real one starts.
     fn preview(&self, eye: Eye) -> Result<Option<Json>, Fault> {
         let (seed, now) = (seed_of(&self.seed, USUAL_START), self.began.1.0);
         let kept = self.views.lock().preview.take();
@@ -162,7 +163,7 @@ impl StudioBattle {
         Ok(view)
     }
 
-    /// The battle has ended before it started: its previews have another `status` now.
+    /// Clears the cached previews. Called when the battle ends before it starts, which changes their `status`.
     pub(super) fn forget_previews(&mut self) {
         self.views.get_mut().current.clear();
     }
@@ -185,7 +186,7 @@ impl Visible for StudioBattle {
         };
         let state = state.unwrap_or_else(|fault| {
             let fault = described(&fault, self.pool.bundle());
-            seldom!(warn, eye.name(); fault, viewer = eye.name(), "view() of the rules failed");
+            seldom!(warn, eye.name(); fault, viewer = eye.name(), "the rules' view() failed");
             None
         });
         let state = state.map_or_else(nothing, Arc::new);

@@ -1,4 +1,4 @@
-//! What scripted battles share with built-in ones: views, spectators, end reasons, choices, and rebuilds.
+//! Tests that scripted battles match built-in ones in views, spectators, end reasons, choices and rebuilds.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::battle::engine::{Selection, Verdict, Viewer};
 use crate::battle::replica::Replica;
 use crate::battle::studio::StudioEngine;
 
-/// Each hit takes 1 of 9 points in each of two steps, and a third that only the last message shows.
+/// Rules with 9 HP. Each hit takes 1 HP in each of two steps, and a third that only the last message shows.
 const HITTING: &str = "module.exports = {
   wire: 'battle',
   start(players, tell, ruleSet) {
@@ -109,7 +109,7 @@ fn a_disconnect_is_named_beside_the_fixed_word_or_in_its_place() {
     given_up.choose(Seat::B, &json!({"type": "surrender"}));
     assert_eq!(last_message(&plain)["data"]["reason"], "disconnect");
     assert_eq!(last_message(&given_up)["data"]["reason"], "surrender");
-    // Released builds send `surrender` for both, and replicas of all builds must agree.
+    // Released builds send `surrender` in both cases, and the digests of all builds must agree.
     assert_eq!(plain.replica.digest(), given_up.replica.digest());
 }
 
@@ -156,7 +156,8 @@ fn a_pause_costs_no_clock_time_and_ends_by_itself() {
     assert_eq!(table.replica.progress().wake_at, Some(LogTime(table.now + 5_000)));
 }
 
-/// The battle after one hit, and a checkpoint of it. `start` computes until one is due.
+/// Returns the battle after one hit, and a checkpoint of it. `start` is given enough busy work to make a checkpoint
+/// due.
 fn checkpointed(source: &str) -> (Table, Checkpoint, StudioEngine) {
     let busy = |rounds: u64| {
         let work = format!("for (let at = 0; at < {rounds}; at += 1); tell('all', 'BATTLE_START'");

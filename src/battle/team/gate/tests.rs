@@ -1,4 +1,4 @@
-//! Which teams pass the gate, for each kind of engine and rule set.
+//! Tests for team admission, for each kind of engine and rule set.
 
 use serverv2_rules::Bundle;
 
@@ -14,7 +14,7 @@ fn ann() -> PlayerId {
     "a".repeat(21).parse().unwrap()
 }
 
-/// Valid pets of the starter pack, of level 100 and without ids.
+/// Returns valid level 100 pets from the starter pack, without ids.
 fn pets() -> Json {
     let mut pets = sample_team(ann(), "Ann", 0)["team"].take();
     for pet in pets.as_array_mut().unwrap() {
@@ -33,7 +33,8 @@ fn builtin() -> BuiltinEngine {
     BuiltinEngine::new(Pack::starter().into())
 }
 
-/// Rules with these further properties. The rule set `cup` allows levels up to 50, `open` says nothing about teams.
+/// Returns an engine whose rules have these extra properties. Its rule set `cup` allows levels up to 50, and `open` has
+/// no team restrictions.
 fn studio(more: &str) -> StudioEngine {
     let source = format!(
         "module.exports = {{ start: () => ({{}}), choices: () => [1], choose() {{}}, end() {{}}, {more} }}"
