@@ -1,7 +1,7 @@
-//! What is broken on purpose: the table of all faults.
+//! The table of all injectable faults.
 //!
-//! A further one is a line there. If nothing in the files below does it yet, it is a function as well, in the file of
-//! what it breaks.
+//! To add a fault, add a line to the table. If no existing function implements it, add one to the submodule for the
+//! affected component.
 
 mod clock;
 mod corruption;
@@ -22,7 +22,7 @@ use crate::cluster::Mode;
 use crate::cluster::disk::Condition;
 use crate::record::Outcome;
 
-/// Faults that exclude each other share a lane; those of two lanes may overlap.
+/// Group of mutually exclusive faults. Faults in different lanes may overlap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Lane {
     /// Processes and their disks.
@@ -42,21 +42,21 @@ impl Lane {
     }
 }
 
-/// What a fault needs beside a node.
+/// A requirement that a fault has of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Needs {
-    /// Three nodes or more.
+    /// At least three nodes.
     Peers,
     Redis,
-    /// Disks that can fail and forget.
+    /// Simulated disks that can fail and lose unsynced writes.
     Disks,
-    /// Clocks that can be set.
+    /// Adjustable clocks.
     Clocks,
-    /// Processes, ways and folders of this program's own: containers are whole, or not there.
+    /// Direct control over processes, links and directories, which containers do not allow.
     Processes,
-    /// Ways that can take their time.
+    /// Links that can be delayed.
     Delays,
-    /// Packets that can be lost: proxies have none.
+    /// Packet-level links. Proxies cannot drop packets.
     Packets,
     Containers,
 }
@@ -66,7 +66,7 @@ impl Needs {
         match self {
             Self::Peers => nodes >= 3,
             Self::Redis => redis,
-            // The same compiler makes both.
+            // Both need the same C compiler.
             Self::Disks | Self::Clocks => disks && mode != Mode::Compose,
             Self::Processes => mode != Mode::Compose,
             Self::Delays => mode.can_delay(),
@@ -76,25 +76,24 @@ impl Needs {
     }
 }
 
-/// What a fault does to those whom it concerns, as far as promises must know it to blame nobody for it.
+/// Effect of a fault on its targets. Checks use it to excuse expected behaviour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
-    /// The node can't answer.
+    /// The node cannot respond.
     Silences,
-    /// The node is kept from the others or from the leader, or so little of the log comes through that it is seconds
-    /// behind.
+    /// The node is partitioned from its peers or the leader, or replication is so slow that it lags by seconds.
     Parts,
-    /// The node's disk fails, and so the node ends by itself.
+    /// The node's disk fails, so the node exits.
     FailsDisk,
-    /// A file is not what was written: the node may refuse to start.
+    /// A file is corrupted, so the node may refuse to start.
     Damages,
-    /// What the node had not synced is gone.
+    /// The node's unsynced writes are lost.
     CutsPower,
-    /// The times that the node writes are wrong.
+    /// The node's timestamps are wrong.
     Misdates,
-    /// The node's wall clock is another one at once.
+    /// The node's wall clock jumps.
     SetsClock,
-    /// Redis is empty afterwards.
+    /// Redis loses its data.
     Empties,
 }
 
@@ -103,20 +102,20 @@ macro_rules! faults {
         $kind:ident $name:literal $lane:ident [$($need:ident)*] [$($effect:ident)*]
             $file:ident::$does:ident($($how:expr),*) $story:literal;
     )*) => {
-        /// The kinds of faults.
+        /// A kind of fault.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub(crate) enum Kind { $(#[doc = $story] $kind,)* }
 
         impl Kind {
-            /// All of them.
+            /// All kinds of fault.
             pub(crate) const ALL: &[Self] = &[$(Self::$kind,)*];
 
-            /// Its name in plans, options and reports.
+            /// Returns the name used in plans, options and reports.
             pub(crate) const fn name(self) -> &'static str {
                 match self { $(Self::$kind => $name,)* }
             }
 
-            /// What it does, for people.
+            /// Returns a human-readable description.
             pub(crate) fn does(self) -> &'static str {
                 match self { $(Self::$kind => $story,)* }
             }
@@ -134,92 +133,92 @@ macro_rules! faults {
             }
         }
 
-        /// Does what the table says.
+        /// Runs the function that the table lists for the fault.
         async fn act(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
             match strike.kind { $(Kind::$kind => $file::$does(strike, $($how),*).await,)* }
         }
     };
 }
 
-// Each with its name, its lane, what it needs, what it does to whom it concerns; how it is done; and its story. The plan
-// of a seed depends on their order.
+// Columns: variant, name, lane, requirements, effects, implementation and description. The plan for a seed depends on
+// the order of the rows.
 faults! {
     KillLeader "kill-leader" Nodes [Peers] [Silences] process::kill(Whom::Leader)
-        "kill -9 of the leader, restarted after a while";
+        "kill -9 of the leader, restarted after a delay";
     KillAny "kill-any" Nodes [] [Silences] process::kill(Whom::Any)
-        "kill -9 of any node, restarted after a while";
+        "kill -9 of a random node, restarted after a delay";
     KillAll "kill-all" Nodes [] [Silences] process::kill_all()
         "kill -9 of all nodes at once, restarted together";
     Rolling "rolling-restart" Nodes [] [] process::rolling()
-        "SIGTERM and restart of each node, one after the other";
+        "SIGTERM and restart of each node in turn";
     PauseHalf "pause-leader-half" Nodes [Peers] [Silences] process::pause_leader(0.5)
-        "the leader is stopped for half an election time-out";
+        "the leader is paused for half an election timeout";
     PauseDouble "pause-leader-double" Nodes [Peers] [Silences] process::pause_leader(2.0)
-        "the leader is stopped for two election time-outs";
+        "the leader is paused for two election timeouts";
     PauseTen "pause-leader-ten" Nodes [Peers] [Silences] process::pause_leader(10.0)
-        "the leader is stopped for ten election time-outs";
+        "the leader is paused for ten election timeouts";
     PauseAny "pause-any" Nodes [] [Silences] process::pause_any()
-        "any node is stopped for a while";
+        "a random node is paused";
     LeaderInMinority "leader-in-minority" Network [Peers Processes] [Parts] network::hinder(Ways::OfLeader, network::CUT)
-        "the leader is cut off from its peers";
+        "the leader is partitioned from its peers";
     LeaderInMajority "leader-in-majority" Network [Peers Processes] [Parts] network::hinder(Ways::OfFollower, network::CUT)
-        "a follower is cut off from its peers";
+        "a follower is partitioned from its peers";
     Isolate "isolate" Network [Peers Processes] [Parts] network::hinder(Ways::OfAnyAndRedis, network::CUT)
-        "a node is cut off from its peers and from Redis";
+        "a node is partitioned from its peers and from Redis";
     OneWayIn "one-way-in" Network [Peers Processes] [Parts] network::hinder(Ways::ToLeader, network::CUT)
-        "the leader hears nothing from its peers and is heard";
+        "the leader can send to its peers but not receive from them";
     OneWayOut "one-way-out" Network [Peers Processes] [Parts] network::hinder(Ways::FromLeader, network::CUT)
-        "the leader hears its peers and is not heard";
+        "the leader can receive from its peers but not send to them";
     Bridge "bridge" Network [Peers Processes] [Parts] network::hinder(Ways::BetweenTwo, network::CUT)
-        "the leader and a follower see only the third node";
+        "the leader and one follower can reach only the third node";
     Flapping "flapping" Network [Peers Processes] [] network::flapping()
-        "the leader's ways are cut and healed every 200 ms";
+        "the leader's links are blocked and healed every 200 ms";
     SlowLink "slow-link" Network [Peers Delays] [] network::hinder(Ways::OfLeader, network::LATE)
-        "the leader's ways take 50 ms and up to 50 ms more";
+        "the leader's links have 50 ms of latency and up to 50 ms of jitter";
     NarrowLink "narrow-link" Network [Peers Processes] [Parts] network::hinder(Ways::OfFollower, network::NARROW)
-        "a follower's ways carry 64 kbit a second";
+        "a follower's links are limited to 64 kbit/s";
     Exchange "membership" Nodes [Peers Processes] [Silences] membership::exchange()
-        "a follower is removed and wiped, and comes back as a new learner that gets a vote";
+        "a follower is removed and wiped, then added as a new learner and promoted";
     Transfer "leader-transfer" Nodes [Peers Processes] [] membership::transfer()
-        "the lead is handed to a follower";
+        "leadership is transferred to a follower";
     Disconnect "disconnect" Network [Peers Containers] [Silences] network::disconnect()
-        "a container is taken off its network";
+        "a container is disconnected from its network";
     Loss "loss" Network [Peers Packets] [] network::hinder(Ways::OfLeader, network::LOSSY)
-        "a fifth of all packets on the leader's ways is lost";
+        "the leader's links drop 20% of packets";
     SlowSync "slow-fsync" Nodes [Disks] [Silences] disk::slow()
-        "each sync of the leader's disk takes 200 ms more";
+        "each fsync on the leader takes 200 ms longer";
     SyncError "fsync-error" Nodes [Disks] [Silences FailsDisk] disk::fails(Whom::Leader, Condition::Broken)
-        "no sync of the leader's disk succeeds; then its power is cut";
+        "every fsync on the leader fails; then its power is cut";
     DiskFull "disk-full" Nodes [Disks] [Silences FailsDisk] disk::fails(Whom::Any, Condition::Full)
         "a node's disk is full; then its power is cut";
     PowerOne "power-cut-one" Nodes [Disks] [Silences CutsPower] disk::power_cut(Victims::One)
-        "a node dies and what it had not synced is gone";
+        "a node loses power and its unsynced writes";
     PowerTwo "power-cut-two" Nodes [Disks Peers] [Silences CutsPower] disk::power_cut(Victims::Two)
-        "the same of two nodes, the leader among them";
+        "two nodes, including the leader, lose power";
     PowerAll "power-cut-all" Nodes [Disks] [Silences CutsPower] disk::power_cut(Victims::All)
-        "the same of all nodes at once";
+        "all nodes lose power at once";
     PowerSlow "power-cut-slow" Nodes [Disks] [Silences CutsPower] disk::power_cut(Victims::AllWhileSlow)
-        "all disks are slow, and then the power of all nodes goes at once";
+        "all disks are slow, then all nodes lose power at once";
     Torn "torn-record" Nodes [Disks] [Silences] corruption::torn()
-        "a node's power is cut in the middle of a write, whose beginning is on the disk";
+        "a node loses power during a write, leaving a prefix of it on disk";
     BitFlip "bit-flip" Nodes [Peers Processes] [Silences Damages] corruption::bit_flip()
-        "one bit in a file of a dead node is another one when it is started again";
+        "one bit is flipped in a killed node's files before it restarts";
     ClockBack "clock-back" Nodes [Clocks] [Misdates SetsClock] clock::jump(-120)
-        "a node's clock is set back by 120 s, and right again";
+        "a node's clock is set back by 120 s, then corrected";
     ClockAhead "clock-ahead" Nodes [Clocks] [Misdates SetsClock] clock::jump(120)
-        "a node's clock is set ahead by 120 s, and right again";
+        "a node's clock is set ahead by 120 s, then corrected";
     ClockFast "clock-fast" Nodes [Clocks] [Misdates] clock::fast()
-        "all of a node's clocks run half as fast again";
+        "all of a node's clocks run at 1.5 times normal speed";
     RedisKill "redis-kill" Redis [Redis] [Empties] redis::kill()
-        "Redis is killed and comes back empty";
+        "Redis is killed and restarts empty";
     RedisFlush "redis-flush" Redis [Redis] [Empties] redis::flush()
         "FLUSHALL";
     RedisPause "redis-pause" Redis [Redis] [] redis::pause()
-        "Redis accepts connections and does not answer";
+        "Redis accepts connections but does not respond";
     RedisCut "redis-cut" Redis [Redis Processes] [] redis::cut()
-        "one node is cut off from Redis";
+        "one node is partitioned from Redis";
     RedisFull "redis-maxmemory" Redis [Redis Processes] [] redis::full()
-        "Redis has no memory left and refuses all writes";
+        "Redis is out of memory and rejects all writes";
 }
 
 impl Kind {
@@ -227,17 +226,17 @@ impl Kind {
         Self::ALL.iter().copied().find(|kind| kind.name() == name)
     }
 
-    /// Whether it can be done to such a cluster; a run does not plan what can't.
+    /// Whether such a cluster supports the fault. Unsupported faults are left out of the plan.
     pub(crate) fn fits(self, mode: Mode, nodes: usize, redis: bool, disks: bool) -> bool {
         self.needs().iter().all(|need| need.are_met(mode, nodes, redis, disks))
     }
 
-    /// Whether nodes must run on disks that can fail and forget.
+    /// Whether the fault needs simulated disks.
     pub(crate) fn wants_disks(self) -> bool {
         self.needs().contains(&Needs::Disks)
     }
 
-    /// Whether nodes must have clocks that can be set.
+    /// Whether the fault needs adjustable clocks.
     pub(crate) fn wants_clocks(self) -> bool {
         self.needs().contains(&Needs::Clocks)
     }

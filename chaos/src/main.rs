@@ -1,23 +1,23 @@
-//! `chaos`: breaks every promise of a `ServerV2` cluster from outside, and says which one did not hold.
+//! `chaos`: black-box fault injection for a `ServerV2` cluster, which reports the invariants that were violated.
 //!
-//! It starts real servers, uses them as clients do, kills, pauses, cuts off and starves them by a plan that a
-//! seed decides, and writes everything down. Afterwards one file for each promise reads what was written.
-//! It depends on none of the server's crates.
+//! It starts real servers and uses them as clients do, while it kills, pauses, partitions and starves them according to
+//! a seeded plan. Everything is recorded, and afterwards one check per invariant examines the record. It depends on
+//! none of the server's crates.
 //!
-//! Its rooms, from the bottom up; each one names only those before it:
+//! Its modules are layered. Each uses only those listed before it:
 //!
-//! * `broken`: what goes wrong with this program itself
-//! * `record`: what is written down of a run
-//! * `client`: who knows the wire alone
-//! * `cluster`: the servers under test, and how they are joined
-//! * `faults`: what is broken, and when; a further fault is a line in `faults.rs`
-//! * `workload`: who uses the cluster meanwhile; a further actor is a file there, started in `workload.rs`
-//! * `evidence`: the record, read again and put in order
-//! * `check`: the promises and the verdict; a further promise is a line in `check.rs` and a file there
-//! * `report`: the page, and the numbers of one run and of many
-//! * `run`: a run from its start to the last question
-//! * `bugs`: bugs on purpose, and whether they are noticed
-//! * `scenarios`: what was found once
+//! * `broken`: errors of the tool itself
+//! * `record`: the history and node logs of a run
+//! * `client`: clients that use only the wire protocol
+//! * `cluster`: the servers under test and their network
+//! * `faults`: the faults and their schedule; to add one, add a line to `faults.rs`
+//! * `workload`: the actors that use the cluster; to add one, add a file there and start it in `workload.rs`
+//! * `evidence`: the record, loaded and indexed
+//! * `check`: the invariants and the verdict; to add one, add a line to `check.rs` and a file there
+//! * `report`: the HTML report, and statistics for one run and for many
+//! * `run`: a run from startup to the final reads
+//! * `bugs`: planted bugs, and whether they are detected
+//! * `scenarios`: regression scenarios
 //! * `commands`: the command line
 
 mod broken;
@@ -43,7 +43,7 @@ use crate::check::Verdict;
 use crate::cluster::disk;
 use crate::commands::Cli;
 
-/// What the exit code says.
+/// Returns the exit code for a verdict.
 fn code(verdict: Verdict) -> ExitCode {
     match verdict {
         Verdict::Valid => ExitCode::SUCCESS,
@@ -52,12 +52,12 @@ fn code(verdict: Verdict) -> ExitCode {
     }
 }
 
-/// This program itself has failed: nothing is said about the server.
+/// Exit code for an error of this tool, which says nothing about the server.
 const FAILED: u8 = 3;
 
 fn main() -> ExitCode {
     let cli = Cli::parse();
-    // Before there are threads: this program may have to become itself again elsewhere.
+    // Do this before starting any threads, because it may re-execute the program in a new namespace.
     if let Err(error) = cli.mode().enter() {
         eprintln!("chaos: {error}");
         return ExitCode::from(FAILED);
@@ -67,7 +67,7 @@ fn main() -> ExitCode {
         Ok(runtime) => runtime.block_on(act(cli)),
         Err(error) => Err(Broken::new("start", error)),
     };
-    // Compiled once for all runs.
+    // The libraries are compiled once and shared by all runs.
     disk::forget_libraries();
     match done {
         Ok(verdict) => code(verdict),

@@ -1,7 +1,6 @@
-//! What is written down of a run, and read again: `history.jsonl`, a line for each thing that happened, and what the
-//! nodes wrote themselves.
+//! Writes and reads the record of a run: `history.jsonl`, with one line per event, and the node logs.
 //!
-//! Checks read this and nothing else: so they can be repeated on a kept folder.
+//! The checks read nothing else, so they can be repeated on a saved directory.
 
 mod call;
 mod history;
@@ -13,9 +12,9 @@ pub(crate) use self::call::{CASUAL, COMPETITIVE, Call, Class, Deed};
 pub(crate) use self::history::{History, read};
 pub(crate) use self::line::{Heard, Life, Line, Outcome, Party, Status, Vote};
 
-/// A moment of the run, nanoseconds.
+/// Time since the start of the run, in nanoseconds.
 pub(crate) type Nanos = u64;
-/// Number of an operation.
+/// Id of an operation.
 pub(crate) type OpId = u64;
-/// Number of an actor: one does one thing at a time, except where it says otherwise.
+/// Id of an actor. An actor runs one operation at a time, unless documented otherwise.
 pub(crate) type Actor = u32;

@@ -1,5 +1,5 @@
-//! One page that shows a run: what was broken when, and what its users noticed. It contains everything it
-//! needs and asks nobody for anything.
+//! Self-contained HTML report of a run, showing when each fault was injected and what clients observed. It loads no
+//! external resources.
 
 mod measures;
 mod timeline;
@@ -17,15 +17,15 @@ use crate::broken::{Broken, Doing as _};
 use crate::check::{self, Judgement, Said, Verdict};
 use crate::evidence::Evidence;
 
-/// Its name in the evidence folder.
+/// File name of the report in the evidence directory.
 const FILE: &str = "report.html";
-/// The same for programs.
+/// File name of the machine-readable report.
 const JSON: &str = "verdict.json";
 const PAGE: &str = include_str!("report/page.html");
 const STYLE: &str = include_str!("report/style.css");
 const SCRIPT: &str = include_str!("report/script.js");
 
-/// Everything that is shown.
+/// The data shown in the report.
 #[derive(Serialize)]
 struct Shown<'a> {
     seed: u64,
@@ -40,7 +40,7 @@ struct Shown<'a> {
     timeline: Timeline,
 }
 
-/// Judges what a run has left in this folder, writes the report there, and tells the most important of it.
+/// Checks the evidence in a directory, writes the report there, and prints a summary.
 pub(crate) fn make(folder: &Path) -> Result<(Verdict, Measures), Broken> {
     let began = Instant::now();
     let evidence = Evidence::read(folder)?;
@@ -49,24 +49,24 @@ pub(crate) fn make(folder: &Path) -> Result<(Verdict, Measures), Broken> {
     let page = write(folder, &evidence, &said, &measures, &judgement)?;
     for said in &said {
         let state = match (said.violations.len(), said.items, said.wanted) {
-            (0, _, false) => "not asked".to_owned(),
-            (0, 0, true) => "nothing to look at".to_owned(),
+            (0, _, false) => "not applicable".to_owned(),
+            (0, 0, true) => "not exercised".to_owned(),
             (0, ..) => "kept".to_owned(),
-            (broken, ..) => format!("BROKEN {broken} times"),
+            (broken, ..) => format!("VIOLATED {broken} times"),
         };
-        println!("  {:<4} {:<18} {:>7} looked at   {}", said.id, state, said.items, said.promise);
+        println!("  {:<4} {:<18} {:>7} examined   {}", said.id, state, said.items, said.promise);
     }
     let Judgement { verdict, reasons } = judgement;
     for reason in &reasons {
         println!("  - {reason}");
     }
     let took = began.elapsed().as_secs_f64();
-    println!("{verdict}: seed {}, judged in {took:.1} s", evidence.head.seed);
-    println!("  {}\n  again: {}", page.display(), evidence.head.again);
+    println!("{verdict}: seed {}, checked in {took:.1} s", evidence.head.seed);
+    println!("  {}\n  rerun: {}", page.display(), evidence.head.again);
     Ok((verdict, measures))
 }
 
-/// Writes the page and the verdict, and says where the page is.
+/// Writes the HTML and JSON reports, and returns the path of the HTML file.
 fn write(
     folder: &Path,
     evidence: &Evidence,
@@ -88,7 +88,7 @@ fn write(
         timeline: Timeline::of(evidence),
     };
     let json = serde_json::to_string(&shown).doing("write the report")?;
-    // Nothing in it may end the element it stands in.
+    // Escape `</`, so that the data cannot close its script element.
     let page = PAGE
         .replace("/* style */", STYLE)
         .replace("/* script */", SCRIPT)

@@ -1,4 +1,4 @@
-//! Files that are not what was written: a write that a power cut has torn, a bit that is another one.
+//! File corruption faults: torn writes and bit flips.
 
 use std::fs::{self, File};
 use std::io;
@@ -15,16 +15,16 @@ use super::{Outcome, Strike};
 use crate::broken::{Broken, Doing as _};
 use crate::cluster::disk::Condition;
 
-/// A part of a file in which everything is zero is not in use.
+/// Block size for finding the used parts of a file. An all-zero block counts as unused.
 const BLOCK: usize = 512;
-/// How often a write is to be torn before it is given up.
+/// Number of attempts to tear a write.
 const TORN_TRIES: usize = 3;
 const WRITE_PATIENCE: Duration = Duration::from_secs(2);
 const LOOK_AGAIN: Duration = Duration::from_millis(2);
-/// What a node that refuses its folder says, together with the reason.
+/// Text that a node logs together with the reason when it refuses its data directory.
 const REASON: &str = "the server failed";
 
-/// A power cut in the middle of a write. The disk is slow before, so that there is one.
+/// Cuts the power during a write. The disk is slowed first, so that an unsynced write exists.
 pub(super) async fn torn(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let victim = strike.any();
     if !becomes(strike, victim, Condition::Healthy).await {
@@ -47,13 +47,13 @@ pub(super) async fn torn(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
         let back = strike.restart(&[victim]).await;
         if let Some(torn) = torn {
             strike.found("torn", &torn);
-            return Ok(Outcome::unless(killed && back, "it did not run, or did not come back"));
+            return Ok(Outcome::unless(killed && back, "the node was not running, or did not restart"));
         }
     }
-    Ok(Outcome::skipped("all that the node had written was synced"))
+    Ok(Outcome::skipped("the node had no unsynced writes"))
 }
 
-/// Waits for something that is written and not synced, but not for ever: a node that hears nothing writes nothing.
+/// Waits for an unsynced write, with a timeout because an idle node writes nothing.
 async fn wait_for_a_write(strike: &Strike<'_>, at: usize) {
     let began = Instant::now();
     while began.elapsed() < WRITE_PATIENCE {
@@ -68,23 +68,23 @@ async fn wait_for_a_write(strike: &Strike<'_>, at: usize) {
     }
 }
 
-/// A node finds one bit changed. It may refuse to start, and say why: then it is replaced, as an operator would. Or
-/// it starts, and then all promises are to be kept.
+/// Flips one bit in a node's files. The node may refuse to start and log the reason, in which case it is replaced as an
+/// operator would do. If it starts, all invariants must hold.
 pub(super) async fn bit_flip(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let victim = strike.any();
     strike.begins(&[victim]);
     let killed = strike.cluster.kill(victim).await;
     let folder = strike.cluster.node(victim).await.folder().to_owned();
     let flipped = flip(&folder, &mut strike.rng).doing("flip a bit")?;
-    let Some(flipped) = flipped else { return Ok(Outcome::skipped("there is no file to damage")) };
+    let Some(flipped) = flipped else { return Ok(Outcome::skipped("there is no file to corrupt")) };
     strike.found("flipped", &flipped);
     strike.hold().await;
     let back = strike.cluster.start_nodes(&[victim]).await;
     let Err(why) = back else {
         strike.found("starts-with-a-flipped-bit", &flipped);
-        return Ok(Outcome::unless(killed, "it did not run"));
+        return Ok(Outcome::unless(killed, "the node was not running"));
     };
-    // How it ended, if it has, whoever notices it first.
+    // Record the node's exit, if it has not been recorded yet.
     strike.cluster.notice_deaths();
     strike.found("refuses-a-flipped-bit", &why);
     if strike.cluster.kill(victim).await {
@@ -98,10 +98,10 @@ pub(super) async fn bit_flip(strike: &mut Strike<'_>) -> Result<Outcome, Broken>
     strike.cluster.insist(by, &["cluster", "remove", &former.to_string()]).await?;
     let whole = |members: &[u64]| members.contains(&new) && !members.contains(&former);
     let is_whole = members_become(strike, by, whole).await;
-    Ok(Outcome::unless(killed && is_whole, "it did not run, or its successor is no member"))
+    Ok(Outcome::unless(killed && is_whole, "the node was not running, or its replacement is not a member"))
 }
 
-/// Changes one bit somewhere in a file below, where something is written. Says where.
+/// Flips one bit in a used block of a random file under the directory. Returns a description of the location.
 fn flip(folder: &Path, rng: &mut ChaCha8Rng) -> io::Result<Option<String>> {
     let mut files = Vec::new();
     files_below(folder, &mut files)?;
@@ -124,7 +124,7 @@ fn flip(folder: &Path, rng: &mut ChaCha8Rng) -> io::Result<Option<String>> {
     Ok(Some(format!("bit {bit} of byte {at} of {name} ({} bytes)", bytes.len())))
 }
 
-/// Files that something is written in.
+/// Recursively collects the non-empty files.
 fn files_below(folder: &Path, files: &mut Vec<PathBuf>) -> io::Result<()> {
     for item in fs::read_dir(folder)? {
         let (path, about) = item.and_then(|item| Ok((item.path(), item.metadata()?)))?;
@@ -146,16 +146,16 @@ mod tests {
     #[test]
     fn one_bit_is_another_one_where_something_was_written() {
         for seed in 0..50 {
-            let folder = tempfile::tempdir().expect("a folder");
+            let folder = tempfile::tempdir().expect("create a directory");
             let (path, empty) = (folder.path().join("db"), folder.path().join("lock"));
             let mut before = vec![0; 10 * BLOCK];
             before[4 * BLOCK] = 7;
-            fs::write(&path, &before).expect("a file");
-            fs::write(empty, b"").expect("a file");
+            fs::write(&path, &before).expect("write a file");
+            fs::write(empty, b"").expect("write a file");
             let mut rng = ChaCha8Rng::seed_from_u64(seed);
-            let told = flip(folder.path(), &mut rng).expect("it can be written");
+            let told = flip(folder.path(), &mut rng).expect("flip a bit");
             assert!(told.is_some());
-            let after = fs::read(&path).expect("it is there");
+            let after = fs::read(&path).expect("the file exists");
             let bits = |at: usize| (before[at] ^ after[at]).count_ones();
             assert_eq!((0..before.len()).map(bits).sum::<u32>(), 1);
             assert_eq!((4 * BLOCK..5 * BLOCK).map(bits).sum::<u32>(), 1);

@@ -1,4 +1,4 @@
-//! Disks that are slow, fail, are full, or forget what was not synced.
+//! Disk faults: slow, failing and full disks, and loss of unsynced writes.
 
 use std::time::Duration;
 
@@ -8,16 +8,16 @@ use crate::client::Http;
 use crate::cluster::disk::Condition;
 
 pub(super) const SLOW_MS: u32 = 200;
-/// What a sync must have taken on average for the slow disk to count.
+/// Minimum mean sync time in seconds that confirms the slow disk.
 const SLOW_SEEN: f64 = 0.1;
-/// Longest wait for the end of a node whose disk fails.
+/// Timeout for a node with a failing disk to exit.
 const DEATH_PATIENCE: Duration = Duration::from_secs(15);
-pub(super) const NONE: &str = "the nodes' disks can't fail here";
-/// Longest wait for a node's numbers: its disk is slow.
+pub(super) const NONE: &str = "the nodes have no simulated disks";
+/// Timeout for fetching a node's metrics while its disk is slow.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 pub(super) async fn slow(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("nobody leads")) };
+    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
     if !becomes(strike, leader, Condition::Healthy).await {
         return Ok(Outcome::skipped(NONE));
     }
@@ -28,20 +28,20 @@ pub(super) async fn slow(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let after = syncs(strike, leader).await;
     becomes(strike, leader, Condition::Healthy).await;
     let (Some((count, time)), Some((more, longer))) = (before, after) else {
-        return Ok(Outcome::indeterminate("the node does not say how long its syncs take"));
+        return Ok(Outcome::indeterminate("the node did not report its sync times"));
     };
     let mean = (longer - time) / (more - count).max(1.0);
-    Ok(Outcome::unless(mean >= SLOW_SEEN, &format!("a sync took {mean:.3} s")))
+    Ok(Outcome::unless(mean >= SLOW_SEEN, &format!("the mean sync time was only {mean:.3} s")))
 }
 
-/// The disk fails, the node must end, and what it had not synced is gone.
+/// Makes a node's disk fail, waits for the node to exit, and discards its unsynced writes.
 pub(super) async fn fails(
     strike: &mut Strike<'_>,
     whom: Whom,
     condition: Condition,
 ) -> Result<Outcome, Broken> {
     let Some(victim) = strike.victim(whom).await else {
-        return Ok(Outcome::skipped("nobody leads"));
+        return Ok(Outcome::skipped("there is no leader"));
     };
     if !becomes(strike, victim, Condition::Healthy).await {
         return Ok(Outcome::skipped(NONE));
@@ -59,17 +59,17 @@ pub(super) async fn fails(
     roll_back(strike, victim).await?;
     becomes(strike, victim, Condition::Healthy).await;
     let back = strike.restart(&[victim]).await;
-    Ok(Outcome::unless(died.is_some() && back, "it did not end, or did not come back"))
+    Ok(Outcome::unless(died.is_some() && back, "the node did not exit, or did not restart"))
 }
 
-/// Whose power is cut.
+/// The nodes that lose power.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Victims {
     One,
     /// The leader and a follower.
     Two,
     All,
-    /// All, whose disks are slow before.
+    /// All nodes, after a period with slow disks.
     AllWhileSlow,
 }
 
@@ -79,7 +79,7 @@ pub(super) async fn power_cut(strike: &mut Strike<'_>, whose: Victims) -> Result
         Victims::All | Victims::AllWhileSlow => strike.cluster.all(),
         Victims::Two => {
             let Some(leader) = strike.leader().await else {
-                return Ok(Outcome::skipped("nobody leads"));
+                return Ok(Outcome::skipped("there is no leader"));
             };
             vec![leader, strike.any_but(leader)]
         }
@@ -89,7 +89,7 @@ pub(super) async fn power_cut(strike: &mut Strike<'_>, whose: Victims) -> Result
     }
     strike.begins(&victims);
     if whose == Victims::AllWhileSlow {
-        // What was not synced is more then, and must not have been acknowledged.
+        // Slow disks leave more unsynced data, none of which may have been acknowledged.
         all_become(strike, &victims, Condition::Slow(SLOW_MS)).await;
         strike.hold().await;
     }
@@ -97,10 +97,10 @@ pub(super) async fn power_cut(strike: &mut Strike<'_>, whose: Victims) -> Result
     all_become(strike, &victims, Condition::Healthy).await;
     tokio::time::sleep(strike.holds / 4).await;
     let back = strike.restart(&victims).await;
-    Ok(Outcome::unless(killed && back, "not all ran, or not all came back"))
+    Ok(Outcome::unless(killed && back, "some nodes were not running, or did not restart"))
 }
 
-/// The power of these nodes goes at one moment.
+/// Cuts the power of the given nodes simultaneously.
 async fn cut(strike: &Strike<'_>, victims: &[usize]) -> Result<bool, Broken> {
     let killing = victims.iter().map(|at| strike.cluster.kill(*at));
     let killed = futures::future::join_all(killing).await;
@@ -115,11 +115,11 @@ async fn roll_back(strike: &Strike<'_>, at: usize) -> Result<usize, Broken> {
     let (disk, folder) = (node.disk(), node.folder());
     let disk = disk.ok_or_else(|| Broken::new("cut the power", NONE))?;
     let undone = tokio::task::block_in_place(|| {
-        // What can't be undone is a failure of this program, not of the server.
+        // A failed rollback is an error of the chaos tool, not of the server.
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| disk.roll_back(folder)))
     });
-    let undone = undone.map_err(|_| "the image is not what it should be");
-    undone.doing("undo what was not synced")
+    let undone = undone.map_err(|_| "the disk image is inconsistent");
+    undone.doing("discard the unsynced writes")
 }
 
 pub(super) async fn becomes(strike: &Strike<'_>, at: usize, condition: Condition) -> bool {
@@ -133,7 +133,7 @@ async fn all_become(strike: &Strike<'_>, victims: &[usize], condition: Condition
     }
 }
 
-/// How many syncs the log has waited for, and how long in all.
+/// Returns the number of Raft log syncs and their total duration in seconds.
 async fn syncs(strike: &Strike<'_>, at: usize) -> Option<(f64, f64)> {
     let page = Http::get(strike.cluster.address(at), "/metrics").send(PATIENCE).await.ok()?;
     let value = |name: &str| -> Option<f64> {

@@ -1,46 +1,46 @@
-//! Who is in the cluster changes while it is used: a node goes and a new one comes, the lead is handed over.
+//! Membership faults under load: node replacement and leadership transfer.
 
 use std::time::{Duration, Instant};
 
 use super::{Outcome, Strike};
 use crate::broken::Broken;
 
-/// Longest wait until a node says what was done.
+/// Timeout for a node to report the changed membership.
 const PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// Calls to new members could not be told apart: what is between two nodes would not reach all of them.
-const UNKNOWN: &str = "nobody knows who calls a new member; it takes a C compiler";
-const ALONE: &str = "nobody leads, or nobody follows";
+/// Without source addresses, link faults would not affect all connections to a new member.
+const UNKNOWN: &str = "connections to a new member cannot be attributed to a node without a C compiler";
+const ALONE: &str = "there is no leader or no follower";
 
-/// A follower is removed, its folder is wiped, and a new node on it is a learner and then a voter.
+/// Removes a follower, wipes its directory, and adds a new node on it as a learner and then as a voter.
 pub(super) async fn exchange(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let Some((leader, follower)) = pair(strike).await else { return Ok(Outcome::skipped(ALONE)) };
     if !strike.cluster.links.knows_callers() {
         return Ok(Outcome::skipped(UNKNOWN));
     }
-    // Another one may go only when nobody is missing.
+    // Only remove a node if the membership is complete.
     let everybody = |members: &[u64]| {
         strike.cluster.all().into_iter().all(|at| members.contains(&strike.cluster.id(at)))
     };
     if !members_become(strike, leader, everybody).await {
-        return Ok(Outcome::skipped("a node is missing already"));
+        return Ok(Outcome::skipped("a node is already missing"));
     }
     strike.begins(&[follower]);
     let former = strike.cluster.id(follower);
     strike.cluster.insist(leader, &["cluster", "remove", &former.to_string()]).await?;
     let is_out = members_become(strike, leader, |members| !members.contains(&former)).await;
-    // It lives, and knows that it is out.
+    // Leave the removed node running for a while.
     strike.hold().await;
     if !strike.cluster.stop(follower).await {
-        strike.found("no-orderly-stop", &"a node that was removed did not end with code 0");
+        strike.found("no-orderly-stop", &"a removed node did not exit with code 0");
     }
     let new = strike.cluster.replace(follower, leader).await?;
     let is_in = members_become(strike, leader, |members| members.contains(&new)).await;
-    strike.found("exchanged", &format!("node {former} for node {new}"));
-    Ok(Outcome::unless(is_out && is_in, "the members are not those that they were made to be"))
+    strike.found("exchanged", &format!("node {former} replaced by node {new}"));
+    Ok(Outcome::unless(is_out && is_in, "the membership did not change as requested"))
 }
 
-/// The leader gives the lead to a certain follower.
+/// Transfers leadership to a specific follower.
 pub(super) async fn transfer(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let Some((leader, follower)) = pair(strike).await else { return Ok(Outcome::skipped(ALONE)) };
     strike.begins(&[leader, follower]);
@@ -49,7 +49,7 @@ pub(super) async fn transfer(strike: &mut Strike<'_>) -> Result<Outcome, Broken>
     strike.cluster.insist(by, &["cluster", "transfer-leader", &next]).await?;
     let leads = strike.leader().await;
     strike.hold().await;
-    Ok(Outcome::unless(leads == Some(follower), "somebody else leads"))
+    Ok(Outcome::unless(leads == Some(follower), "a different node is the leader"))
 }
 
 async fn pair(strike: &mut Strike<'_>) -> Option<(usize, usize)> {
@@ -57,7 +57,7 @@ async fn pair(strike: &mut Strike<'_>) -> Option<(usize, usize)> {
     (strike.cluster.size() > 1).then(|| (leader, strike.any_but(leader)))
 }
 
-/// Whether a node soon tells of such members.
+/// Waits until a node reports members that satisfy the predicate. Returns false on timeout.
 pub(super) async fn members_become(
     strike: &Strike<'_>,
     at: usize,

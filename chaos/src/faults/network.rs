@@ -1,4 +1,4 @@
-//! Ways between nodes that are cut, in one direction or both, slow, or narrow.
+//! Network faults: links that are blocked in one or both directions, delayed, throttled or lossy.
 
 use std::time::{Duration, Instant};
 
@@ -16,33 +16,33 @@ const FREE: Condition = Condition {
 pub(super) const CUT: Condition = Condition { cut: true, ..FREE };
 pub(super) const LATE: Condition =
     Condition { delay: Duration::from_millis(50), jitter: Duration::from_millis(50), ..FREE };
-/// 64 kbit.
+/// 64 kbit/s.
 pub(super) const NARROW: Condition = Condition { bytes_per_second: Some(8_000), ..FREE };
 pub(super) const LOSSY: Condition = Condition { loss_percent: 20, ..FREE };
 const FLAP: Duration = Duration::from_millis(200);
 
-/// Which ways are hindered.
+/// Selects the links that a fault affects.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ways {
-    /// Those between the leader and its peers.
+    /// Links between the leader and its peers.
     OfLeader,
     ToLeader,
     FromLeader,
-    /// Those between a follower and its peers.
+    /// Links between a follower and its peers.
     OfFollower,
-    /// Those between any node and its peers, and between it and Redis.
+    /// Links between a random node and both its peers and Redis.
     OfAnyAndRedis,
-    /// Those between the leader and one follower: followers have nothing to say to each other.
+    /// Links between the leader and one follower. Followers do not communicate with each other.
     BetweenTwo,
 }
 
-/// One condition on some ways, for as long as the strike lasts.
+/// Applies a condition to the selected links for the duration of the fault.
 pub(super) async fn hinder(
     strike: &mut Strike<'_>,
     ways: Ways,
     condition: Condition,
 ) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("nobody leads")) };
+    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
     let follower = strike.any_but(leader);
     let (whom, ways) = match ways {
         Ways::OfLeader => (vec![leader], around(strike, leader)),
@@ -66,26 +66,26 @@ pub(super) async fn hinder(
     strike.hold().await;
     strike.cluster.links.heal(ways.iter().copied());
     let hindered = strike.cluster.links.hindered(&ways) > before;
-    Ok(Outcome::unless(hindered, "nothing was sent on these ways"))
+    Ok(Outcome::unless(hindered, "there was no traffic on these links"))
 }
 
-/// Takes a container off its network, and puts it back.
+/// Disconnects a container from its network, then reconnects it.
 pub(super) async fn disconnect(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let victim = strike.any();
     let Some(container) = strike.cluster.node(victim).await.container() else {
-        return Ok(Outcome::skipped("it is in no container"));
+        return Ok(Outcome::skipped("the node is not in a container"));
     };
     strike.begins(&[victim]);
     tokio::task::block_in_place(|| container.disconnect())?;
     let is_away = strike.cluster.status(victim).await.is_none();
     strike.hold().await;
     tokio::task::block_in_place(|| container.connect())?;
-    Ok(Outcome::unless(is_away, "it could still be reached"))
+    Ok(Outcome::unless(is_away, "the node was still reachable"))
 }
 
-/// Cuts and heals the leader's ways again and again.
+/// Repeatedly blocks and heals the leader's links.
 pub(super) async fn flapping(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("nobody leads")) };
+    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
     let ways = around(strike, leader);
     strike.begins(&[leader]);
     let before = strike.cluster.links.hindered(&ways);
@@ -97,7 +97,7 @@ pub(super) async fn flapping(strike: &mut Strike<'_>) -> Result<Outcome, Broken>
         tokio::time::sleep(FLAP).await;
     }
     let hindered = strike.cluster.links.hindered(&ways) > before;
-    Ok(Outcome::unless(hindered, "nothing was sent on these ways"))
+    Ok(Outcome::unless(hindered, "there was no traffic on these links"))
 }
 
 fn around(strike: &Strike<'_>, node: usize) -> Vec<Way> {

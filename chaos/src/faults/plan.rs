@@ -1,7 +1,7 @@
-//! Which faults come when: decided by the seed alone, before anything is started.
+//! The fault schedule, which is derived from the seed alone before anything is started.
 //!
-//! A seed repeats the plan, not the timing of threads: two runs of one seed are broken in the same way at the
-//! same moments, and may go differently.
+//! A seed reproduces the plan but not thread timing: two runs with one seed get the same faults at the same times, and
+//! may still behave differently.
 
 use std::fmt;
 use std::ops::Range;
@@ -13,28 +13,28 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{Kind, Lane};
 
-/// How long nothing is broken at first.
+/// Fault-free period at the start of a run.
 pub(crate) const HEALTHY: Duration = Duration::from_secs(5);
-/// How long a fault lasts, where its kind does not say.
+/// Range of a fault's duration, unless its kind has a fixed one.
 const HOLDS_MS: Range<u64> = 1_500..4_000;
-/// How long the cluster is left alone between two faults of one lane.
+/// Range of the pause between two faults in one lane.
 const RESTS_MS: Range<u64> = 2_000..4_000;
-/// The same for Redis, whose faults overlap with the others.
+/// Range of the pause between Redis faults, which overlap with the others.
 const REDIS_RESTS_MS: Range<u64> = 6_000..12_000;
-/// What a fault may take beside its time, such as a restart.
+/// Extra time allowed for each fault, for example for a restart.
 const ALLOWANCE: Duration = Duration::from_secs(2);
 
-/// Lanes that take turns: at most one fault of each group goes on at a time.
+/// Determines which lanes form a group. At most one fault per group is active at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Turns {
-    /// Nodes or the network between them, and Redis beside it.
+    /// One node or network fault at a time, with Redis faults in parallel.
     One,
-    /// Each lane for itself: all three may be broken at once.
+    /// Each lane runs independently, so all three can have a fault at once.
     All,
 }
 
 impl Turns {
-    /// The groups, each with a stream of chance of its own: what one draws does not change another.
+    /// Returns the groups, each with its own RNG stream so that they do not affect each other's plans.
     fn groups(self) -> &'static [(u64, &'static [Lane])] {
         match self {
             Self::One => &[(0, &[Lane::Nodes, Lane::Network]), (1, &[Lane::Redis])],
@@ -43,14 +43,14 @@ impl Turns {
     }
 }
 
-/// One fault.
+/// A scheduled fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Step {
-    /// Not before this moment; later, if the lane's former fault takes longer.
+    /// Earliest start time. The fault starts later if the previous one in its group overruns.
     pub(crate) at: Duration,
     pub(crate) kind: Kind,
     pub(crate) holds: Duration,
-    /// Decides whom it concerns.
+    /// Seed for choosing the fault's targets.
     pub(crate) salt: u64,
 }
 
@@ -61,7 +61,7 @@ impl fmt::Display for Step {
     }
 }
 
-/// All of them, in the order of time.
+/// All scheduled faults, in time order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
@@ -70,7 +70,7 @@ pub(crate) struct Plan {
 }
 
 impl Plan {
-    /// Faults out of these kinds for a run of this length. Each kind comes once before any comes again.
+    /// Plans faults of the given kinds for a run of the given length. Every kind occurs once before any is repeated.
     pub(crate) fn of(seed: u64, length: Duration, kinds: &[Kind], turns: Turns) -> Self {
         let mut steps = Vec::new();
         for (stream, lanes) in turns.groups() {
@@ -85,7 +85,7 @@ impl Plan {
         Self { seed, steps, turns }
     }
 
-    /// Those that come one after the other, by their numbers in the plan.
+    /// Returns each group's sequence of steps, with their numbers in the plan.
     pub(crate) fn rows(&self) -> impl Iterator<Item = Vec<(u32, Step)>> {
         self.turns.groups().iter().map(|(_, lanes)| {
             let numbered = (1..).zip(self.steps.iter().cloned());

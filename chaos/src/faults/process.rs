@@ -1,4 +1,4 @@
-//! Processes that die, hang, or are asked to stop.
+//! Process faults: kills, pauses and graceful restarts.
 
 use std::time::Duration;
 
@@ -6,24 +6,24 @@ use super::{Outcome, Strike, Whom};
 use crate::broken::Broken;
 use crate::cluster::ELECTION_MS;
 
-/// How long a resumed node is left alone before the next step.
+/// Time that a resumed node is given before the next step.
 const SETTLE: Duration = Duration::from_millis(500);
 
 pub(super) async fn kill(strike: &mut Strike<'_>, whom: Whom) -> Result<Outcome, Broken> {
     let Some(victim) = strike.victim(whom).await else {
-        return Ok(Outcome::skipped("nobody leads"));
+        return Ok(Outcome::skipped("there is no leader"));
     };
     strike.begins(&[victim]);
-    // Whoever leads may have changed since it was asked.
+    // The leader may have changed since the target was chosen.
     let led = strike.cluster.status(victim).await.and_then(|status| status.leader);
     let killed = strike.cluster.kill(victim).await;
     strike.hold().await;
     let back = strike.restart(&[victim]).await;
     let leads = whom != Whom::Leader || led == Some(strike.cluster.id(victim));
     Ok(if !leads {
-        Outcome::indeterminate("it did not lead any more")
+        Outcome::indeterminate("the node was no longer the leader")
     } else {
-        Outcome::unless(killed && back, "it did not run, or did not come back")
+        Outcome::unless(killed && back, "the node was not running, or did not restart")
     })
 }
 
@@ -35,7 +35,7 @@ pub(super) async fn kill_all(strike: &mut Strike<'_>) -> Result<Outcome, Broken>
     strike.hold().await;
     let back = strike.restart(&all).await;
     let all_died = killed.iter().all(|killed| *killed);
-    Ok(Outcome::unless(all_died && back, "not all ran, or not all came back"))
+    Ok(Outcome::unless(all_died && back, "some nodes were not running, or did not restart"))
 }
 
 pub(super) async fn rolling(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
@@ -47,13 +47,13 @@ pub(super) async fn rolling(strike: &mut Strike<'_>) -> Result<Outcome, Broken> 
         back &= strike.restart(&[at]).await;
     }
     if !orderly {
-        strike.found("no-orderly-stop", &"a node did not end with code 0 when it was asked to");
+        strike.found("no-orderly-stop", &"a node did not exit with code 0 on SIGTERM");
     }
-    Ok(Outcome::unless(back, "a node did not come back"))
+    Ok(Outcome::unless(back, "a node did not restart"))
 }
 
 pub(super) async fn pause_leader(strike: &mut Strike<'_>, times: f64) -> Result<Outcome, Broken> {
-    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("nobody leads")) };
+    let Some(leader) = strike.leader().await else { return Ok(Outcome::skipped("there is no leader")) };
     let election = Duration::from_millis(ELECTION_MS.1);
     pause(strike, leader, election.mul_f64(times)).await
 }
@@ -66,12 +66,12 @@ pub(super) async fn pause_any(strike: &mut Strike<'_>) -> Result<Outcome, Broken
 async fn pause(strike: &Strike<'_>, victim: usize, how_long: Duration) -> Result<Outcome, Broken> {
     strike.begins(&[victim]);
     let paused = {
-        // Held, so that nobody takes it for dead meanwhile.
+        // Hold the lock, so that the node is not mistaken for dead while it is paused.
         let mut node = strike.cluster.node(victim).await;
         let paused = node.pause().await;
         tokio::time::sleep(how_long).await;
         paused & node.unpause()
     };
     tokio::time::sleep(SETTLE).await;
-    Ok(Outcome::unless(paused, "the kernel did not stop it"))
+    Ok(Outcome::unless(paused, "the kernel did not stop the process"))
 }

@@ -1,4 +1,4 @@
-//! Redis is away, empty, silent, full, or out of one node's reach.
+//! Redis faults: killed, flushed, paused, out of memory, or partitioned from one node.
 
 use std::time::{Duration, Instant};
 
@@ -7,11 +7,11 @@ use crate::broken::Broken;
 use crate::cluster::links::{Condition, End, both};
 
 const NONE: &str = "there is no Redis";
-/// Pause between two tries to write into a Redis that is full.
+/// Interval between write probes while Redis is full.
 const PROBE_EVERY: Duration = Duration::from_millis(250);
-/// What a Redis that is full answers to a write.
+/// Error prefix of a write that Redis rejects for lack of memory.
 const OOM: &str = "OOM";
-/// No key of the server's.
+/// A key that the server does not use.
 const PROBE_KEY: &str = "probe";
 
 pub(super) async fn kill(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
@@ -23,7 +23,7 @@ pub(super) async fn kill(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     strike.hold().await;
     redis.start_again().await?;
     strike.cluster.links.shut(End::Redis, false);
-    Ok(Outcome::unless(killed, "it did not run"))
+    Ok(Outcome::unless(killed, "Redis was not running"))
 }
 
 pub(super) async fn flush(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
@@ -32,7 +32,7 @@ pub(super) async fn flush(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let redis = redis.lock().await;
     let before: u64 = redis.ask(&::redis::cmd("DBSIZE")).await?;
     redis.ask::<()>(&::redis::cmd("FLUSHALL")).await?;
-    Ok(Outcome::unless(before > 0, "there was nothing in it"))
+    Ok(Outcome::unless(before > 0, "Redis was already empty"))
 }
 
 pub(super) async fn pause(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
@@ -42,14 +42,14 @@ pub(super) async fn pause(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let paused = redis.pause();
     strike.hold().await;
     let goes_on = redis.unpause();
-    Ok(Outcome::unless(paused && goes_on, "it could not be stopped"))
+    Ok(Outcome::unless(paused && goes_on, "Redis could not be paused"))
 }
 
 pub(super) async fn cut(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     if strike.cluster.redis.is_none() {
         return Ok(Outcome::skipped(NONE));
     }
-    // The leader writes the mirror: it has the most to lose there.
+    // Target the leader, because it writes the mirror.
     let victim = match strike.leader().await {
         Some(leader) => leader,
         None => strike.any(),
@@ -61,11 +61,11 @@ pub(super) async fn cut(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     strike.hold().await;
     strike.cluster.links.heal(ways);
     let hindered = strike.cluster.links.hindered(&ways) > before;
-    Ok(Outcome::unless(hindered, "nothing was sent on this way"))
+    Ok(Outcome::unless(hindered, "there was no traffic on this link"))
 }
 
-/// It may hold less than it does, and evicts nothing: whatever takes room is refused. It was full if each write of
-/// ours was refused for that reason, and is not any more if the last one is taken.
+/// Sets `maxmemory` below the current usage with eviction disabled, so that Redis rejects all writes that need memory.
+/// The fault is confirmed if every probe fails with OOM and a final probe succeeds after the limit is lifted.
 pub(super) async fn full(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     let Some(redis) = &strike.cluster.redis else { return Ok(Outcome::skipped(NONE)) };
     strike.begins_at(vec![End::Redis.to_string()]);
@@ -89,5 +89,5 @@ pub(super) async fn full(strike: &mut Strike<'_>) -> Result<Outcome, Broken> {
     }
     redis.ask::<()>(&limit(0)).await?;
     let takes_again = redis.ask::<()>(&probe).await.is_ok();
-    Ok(Outcome::unless(refused && takes_again, "it took a write, or takes none any more"))
+    Ok(Outcome::unless(refused && takes_again, "Redis accepted a write while full, or did not recover"))
 }

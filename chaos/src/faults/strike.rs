@@ -1,7 +1,7 @@
-//! One strike of a fault: whom it hits, and what it writes down.
+//! A single fault injection: choosing its targets and recording it in the history.
 //!
-//! A fault that was only asked for proves nothing: a strike counts as installed once its effect was seen (the
-//! kernel says that the process is stopped, bytes were held on the cut way, the process has ended).
+//! Requesting a fault proves nothing, so an injection only counts as installed once its effect is observed: the kernel
+//! reports the process as stopped, bytes were held on the blocked link, or the process has exited.
 
 use std::fmt;
 use std::time::Duration;
@@ -15,18 +15,18 @@ use crate::cluster::Cluster;
 use crate::cluster::links::End;
 use crate::record::{Line, Outcome};
 
-/// Longest wait for somebody who leads.
+/// Timeout for finding a leader.
 const LED_PATIENCE: Duration = Duration::from_secs(5);
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
-/// Which node is to be hit.
+/// Selects the node that a fault targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Whom {
     Leader,
     Any,
 }
 
-/// What a strike may use.
+/// Context of one fault injection.
 pub(super) struct Strike<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) kind: Kind,
@@ -36,7 +36,7 @@ pub(super) struct Strike<'a> {
 }
 
 impl Strike<'_> {
-    /// Writes down that it begins, and whom it concerns.
+    /// Records the start of the fault and its target nodes.
     pub(super) fn begins(&self, whom: &[usize]) {
         let nodes = whom.iter().map(|at| (at + 1).to_string()).collect();
         self.begins_at(nodes);
@@ -48,12 +48,12 @@ impl Strike<'_> {
         self.cluster.history.write(|t| Line::FaultBegins { t, fault, kind, lane, nodes });
     }
 
-    /// Lets it last.
+    /// Sleeps for the duration of the fault.
     pub(super) async fn hold(&self) {
         tokio::time::sleep(self.holds).await;
     }
 
-    /// The node that is to be hit; nothing if it is the leader and nobody leads.
+    /// Chooses the target node. Returns `None` if the target is the leader and there is none.
     pub(super) async fn victim(&mut self, whom: Whom) -> Option<usize> {
         match whom {
             Whom::Leader => self.leader().await,
@@ -61,7 +61,7 @@ impl Strike<'_> {
         }
     }
 
-    /// The leader, or nothing if nobody leads for long: what was broken before may just have ended.
+    /// Returns the leader, or `None` on timeout. Waits because the previous fault may have just ended.
     pub(super) async fn leader(&self) -> Option<usize> {
         let led = async {
             loop {
@@ -74,23 +74,23 @@ impl Strike<'_> {
         tokio::time::timeout(LED_PATIENCE, led).await.ok()
     }
 
-    /// Any node.
+    /// Returns a random node.
     pub(super) fn any(&mut self) -> usize {
         self.rng.random_range(0..self.cluster.size())
     }
 
-    /// Any node but this one, of which there must be some.
+    /// Returns a random node other than the given one. Needs at least two nodes.
     pub(super) fn any_but(&mut self, than: usize) -> usize {
         let size = self.cluster.size();
         (than + 1 + self.any() % (size - 1)) % size
     }
 
-    /// All nodes but this one.
+    /// Returns all nodes except the given one.
     pub(super) fn others(&self, than: usize) -> impl Iterator<Item = End> + use<> {
         (0..self.cluster.size()).filter(move |at| *at != than).map(End::Node)
     }
 
-    /// Starts these nodes again. One that does not come back is no failure of this program.
+    /// Restarts the given nodes. A failure is recorded as a finding about the server, not as an error of this tool.
     pub(super) async fn restart(&self, places: &[usize]) -> bool {
         let started = self.cluster.start_nodes(places).await;
         if let Err(error) = &started {
@@ -99,7 +99,7 @@ impl Strike<'_> {
         started.is_ok()
     }
 
-    /// Writes down what was found out on the way, for the checks.
+    /// Records an observation for the checks.
     pub(super) fn found(&self, about: &str, answer: &dyn fmt::Display) {
         let (about, answer) = (about.to_owned(), answer.to_string());
         let item = format!("{} {}", self.kind.name(), self.number);
@@ -107,7 +107,7 @@ impl Strike<'_> {
     }
 }
 
-/// Does what a step of the plan says, undoes it, and says what became of it.
+/// Injects a planned fault, undoes it, and records and returns the outcome.
 pub(crate) async fn strike(cluster: &Cluster, number: u32, step: &Step) -> Outcome {
     let rng = ChaCha8Rng::seed_from_u64(step.salt);
     let mut strike = Strike { cluster, kind: step.kind, holds: step.holds, rng, number };

@@ -1,24 +1,24 @@
-//! What actors ask of the server, and how that ended.
+//! The requests that actors send to the server, and their outcomes.
 
 use serde::{Deserialize, Serialize};
 
-/// The rule set of clients that name none: players are paired as they come.
+/// Default rule set for clients that name none. Players are paired in order of arrival.
 pub(crate) const CASUAL: &str = "casual_standard_ruleset";
-/// The rule set in which players of similar ratings are paired.
+/// Rule set that pairs players with similar ratings.
 pub(crate) const COMPETITIVE: &str = "competitive_ruleset";
 
-/// What can be done in a private room, which the server calls a party.
+/// An action in a private room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Deed {
     Open,
     Join,
-    /// Come to watch.
+    /// Join as a spectator.
     Watch,
-    /// Get ready, with a team.
+    /// Become ready, with a team.
     Ready,
     Start,
-    /// Let another one decide.
+    /// Transfer the host role to another member.
     HandOver,
     Leave,
 }
@@ -36,7 +36,7 @@ impl Deed {
         }
     }
 
-    /// The event by which a client asks for it.
+    /// Returns the Socket.IO event for the action.
     pub(crate) fn event(self) -> &'static str {
         match self {
             Self::Open => "createPrivateRoom",
@@ -50,21 +50,21 @@ impl Deed {
     }
 }
 
-/// What can be asked of the server.
+/// A request to the server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "f", rename_all = "kebab-case")]
 pub(crate) enum Call {
-    /// Make a guest.
+    /// Create a guest.
     Guest {
         request: Option<String>,
     },
-    /// Give a player another name.
+    /// Rename a player.
     Rename {
         player: String,
         name: String,
         request: String,
     },
-    /// Ask for a player's name.
+    /// Read a player's name.
     Name {
         player: String,
     },
@@ -77,7 +77,7 @@ pub(crate) enum Call {
         player: String,
         session: String,
         request: String,
-        /// Which rule set the client names, if it knows any.
+        /// The rule set that the client requests, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         rule_set: Option<String>,
     },
@@ -99,42 +99,42 @@ pub(crate) enum Call {
         choice: String,
         request: String,
     },
-    /// Ask for one's own view of the battle.
+    /// Read the player's own view of the battle.
     State {
         player: String,
         session: String,
     },
-    /// Ask what may be chosen.
+    /// Read the available choices.
     Choices {
         player: String,
         session: String,
     },
-    /// Do something in a private room.
+    /// Perform an action in a private room.
     Party {
         player: String,
         session: String,
-        /// Its code; none for one that is to be opened.
+        /// The room code. Empty when creating a room.
         party: String,
         deed: Deed,
         request: String,
     },
-    /// Ask how a private room stands.
+    /// Read the state of a private room.
     PartyInfo {
         player: String,
         session: String,
         party: String,
     },
-    /// Ask to watch a battle.
+    /// Spectate a battle.
     Spectate {
         player: String,
         session: String,
         room: String,
     },
-    /// Ask whether a token counts.
+    /// Check whether a token is valid.
     Verify {
         family: String,
     },
-    /// Connect by a token that may have been given up.
+    /// Connect with a token that may have been revoked.
     Enter {
         family: String,
     },
@@ -146,14 +146,14 @@ pub(crate) enum Call {
         family: String,
         request: String,
     },
-    /// Have new battles played with another pack.
+    /// Activate another pack for new battles.
     Activate {
         pack: String,
     },
 }
 
 impl Call {
-    /// Its kind, as it is written.
+    /// Returns the kind of request, as written in the history.
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::Guest { .. } => "guest",
@@ -177,7 +177,7 @@ impl Call {
         }
     }
 
-    /// The client's own id of the request, by which a retry is known.
+    /// Returns the client's request id, which identifies retries.
     pub(crate) fn request(&self) -> Option<&str> {
         match self {
             Self::Guest { request } => request.as_deref(),
@@ -194,14 +194,14 @@ impl Call {
     }
 }
 
-/// How an operation ended.
+/// Outcome of an operation, in Jepsen's terms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum Class {
-    /// It happened.
+    /// The operation took effect.
     Ok,
-    /// It is proved that it did not happen.
+    /// The operation definitely did not take effect.
     Fail,
-    /// Nobody can say.
+    /// The outcome is unknown.
     Info,
 }

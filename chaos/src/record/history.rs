@@ -1,8 +1,8 @@
-//! The history of a run: who asked for what and what came back, what sockets heard, what was broken and
-//! when, how the nodes stood. A line of JSON each, in `history.jsonl`.
+//! The history of a run: requests and responses, events received by sockets, faults, and node status samples. Each is
+//! one line of JSON in `history.jsonl`.
 //!
-//! Times are nanoseconds of one monotonic clock since the run began. An operation has two lines: its
-//! invocation is written before anything is sent, so that nothing is forgotten if this program dies.
+//! Times are nanoseconds since the start of the run, from one monotonic clock. An operation has two lines. Its
+//! invocation is written before anything is sent, so that it is recorded even if this program dies.
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
@@ -15,10 +15,10 @@ use parking_lot::Mutex;
 use super::{Actor, Call, Line, Nanos, OpId};
 use crate::broken::{Broken, Doing as _};
 
-/// Its name in the evidence folder.
+/// File name in the evidence directory.
 const FILE: &str = "history.jsonl";
 
-/// Where lines go while a run goes on.
+/// Writer for the history of a run in progress.
 pub(crate) struct History {
     folder: PathBuf,
     began: Instant,
@@ -28,38 +28,38 @@ pub(crate) struct History {
 
 impl History {
     pub(crate) fn begin(folder: &Path) -> Result<Self, Broken> {
-        let file = File::create(folder.join(FILE)).doing("make the history")?;
+        let file = File::create(folder.join(FILE)).doing("create the history")?;
         let file = Mutex::new(BufWriter::new(file));
         let folder = folder.to_owned();
         Ok(Self { folder, began: Instant::now(), next: AtomicU64::new(0), file })
     }
 
-    /// The present moment.
+    /// Returns the time since the start of the run.
     pub(crate) fn now(&self) -> Nanos {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// The folder of evidence.
+    /// Returns the evidence directory.
     pub(crate) fn folder(&self) -> &Path {
         &self.folder
     }
 
-    /// When the clock began.
+    /// Returns the instant at which the run started.
     pub(crate) fn began(&self) -> Instant {
         self.began
     }
 
-    /// Writes a line whose time is now. Lines stand in the order of their times.
+    /// Writes a line with the current time. Lines are written in time order.
     pub(crate) fn write(&self, line: impl FnOnce(Nanos) -> Line) {
         let mut file = self.file.lock();
         let line = line(self.now());
-        // A history that can't be written is found out at the end, when it is read.
+        // Write errors are detected at the end, when the history is read.
         if serde_json::to_writer(&mut *file, &line).is_ok() {
             let _ = file.write_all(b"\n");
         }
     }
 
-    /// Writes that something is being asked.
+    /// Records the invocation of an operation and returns its id.
     pub(crate) fn invoke(&self, actor: Actor, node: usize, call: Call) -> OpId {
         let op = self.next.fetch_add(1, Ordering::Relaxed);
         self.write(|t| Line::Invoke { t, op, actor, node, call });
@@ -70,14 +70,14 @@ impl History {
         self.write(|t| Line::Phase { t, phase: phase.to_owned() });
     }
 
-    /// Makes sure that all is in the file.
+    /// Flushes buffered lines to the file.
     pub(crate) fn flush(&self) -> Result<(), Broken> {
         self.file.lock().flush().doing("write the history")
     }
 }
 
-/// Reads all lines of a history. The last one may be cut short: it may be being written, or the program that wrote
-/// it was killed.
+/// Reads all lines of a history. Ignores an incomplete last line, which may still be being written or come from a
+/// killed process.
 pub(crate) fn read(folder: &Path) -> Result<Vec<Line>, Broken> {
     let text = std::fs::read_to_string(folder.join(FILE)).doing("read the history")?;
     let whole = text.rfind('\n').map_or("", |end| &text[..end]);
@@ -98,8 +98,8 @@ mod tests {
 
     #[test]
     fn what_is_written_is_read_again_in_the_order_of_time() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let history = History::begin(folder.path()).expect("a history");
+        let folder = tempfile::tempdir().expect("create a directory");
+        let history = History::begin(folder.path()).expect("create the history");
         let call = Call::Verify { family: "f".into() };
         let op = history.invoke(3, 1, call.clone());
         history.write(|t| Line::Return {
@@ -135,15 +135,15 @@ mod tests {
 
     #[test]
     fn a_last_line_that_is_cut_short_is_left_out() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let history = History::begin(folder.path()).expect("a history");
+        let folder = tempfile::tempdir().expect("create a directory");
+        let history = History::begin(folder.path()).expect("create the history");
         history.phase("healthy");
         history.flush().expect("written");
         let path = folder.path().join(FILE);
-        let whole = std::fs::read_to_string(&path).expect("it is there");
+        let whole = std::fs::read_to_string(&path).expect("the file exists");
         std::fs::write(&path, format!("{whole}{{\"ev\":\"pha")).expect("written");
         assert_eq!(read(folder.path()).expect("readable").len(), 1);
         std::fs::write(&path, format!("{{\"ev\":\"pha\n{whole}")).expect("written");
-        assert!(read(folder.path()).is_err(), "anywhere else it is a broken record");
+        assert!(read(folder.path()).is_err(), "an incomplete line anywhere else is an error");
     }
 }

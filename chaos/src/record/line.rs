@@ -1,4 +1,4 @@
-//! What a line of the history can say.
+//! The types of line in the history.
 
 use std::fmt;
 
@@ -7,22 +7,22 @@ use serde_json::Value;
 
 use super::{Actor, Call, Class, Nanos, OpId};
 
-/// A private room, as its members are told that it is.
+/// State of a private room, as sent to its members.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Party {
     pub(crate) code: String,
     pub(crate) host: String,
     pub(crate) players: Vec<String>,
-    /// Those of them who are.
+    /// The players who are ready.
     pub(crate) ready: Vec<String>,
     pub(crate) spectators: Vec<String>,
     pub(crate) status: String,
-    /// The room of its battle.
+    /// Room id of its battle.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) battle: Option<String>,
 }
 
-/// What a socket heard without having asked.
+/// An event that the server pushed to a socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "what", rename_all = "kebab-case")]
 pub(crate) enum Heard {
@@ -30,7 +30,7 @@ pub(crate) enum Heard {
         room: String,
         opponent: String,
     },
-    /// A numbered message of a battle; `story` is a digest of what every viewer must be told alike.
+    /// A numbered battle message. `story` is a digest of the part that must be identical for all viewers.
     Battle {
         room: String,
         sequence: i64,
@@ -41,36 +41,36 @@ pub(crate) enum Heard {
     RoomClosed {
         room: String,
     },
-    /// What somebody has come to know of a battle.
+    /// Battle information that a viewer has newly received.
     Seen {
         room: String,
-        /// Number of the last message in it.
+        /// Sequence number of the last message that it covers.
         sequence: i64,
-        /// Whether he plays himself.
+        /// Whether the viewer is one of the players.
         plays: bool,
-        /// Pets and skills of others that he had not seen before.
+        /// Other players' pets and skills that the viewer had not seen before.
         seen: Vec<String>,
-        /// What is open to everybody from there on.
+        /// Items that are revealed to all viewers from this message on.
         open: Vec<String>,
     },
-    /// The private room that he is in.
+    /// An update of the viewer's private room.
     Party(Party),
-    /// Something else of it.
+    /// Any other private room event.
     PartyNews {
         kind: String,
     },
-    /// The battle as it is, told to who came back.
+    /// The current state of a battle, sent to a reconnected player.
     Resumed {
         room: String,
     },
-    /// The connection is gone; whether the server said goodbye.
+    /// The connection ended. `dismissed` is true if the server disconnected it explicitly.
     Gone {
         dismissed: bool,
         why: String,
     },
 }
 
-/// What became of a node's process.
+/// A lifecycle event of a node's process.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "life", rename_all = "kebab-case")]
 pub(crate) enum Life {
@@ -81,22 +81,22 @@ pub(crate) enum Life {
     Ready,
     /// Killed by this program.
     Killed,
-    /// Ended in an orderly way, as it was asked to.
+    /// Stopped on request with SIGTERM.
     Stopped {
         code: Option<i32>,
     },
-    /// Its folder was wiped, and what starts there next is a new node with this id.
+    /// The directory was wiped, and the next process there is a new node with this id.
     Replaced {
         id: u64,
     },
-    /// Ended by itself.
+    /// Exited on its own.
     Died {
         code: Option<i32>,
         signal: Option<i32>,
     },
 }
 
-/// How a node stands in its group, as it says itself (`raft` in `/cluster/status`).
+/// A node's Raft status, from `raft` in `/cluster/status`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
@@ -110,22 +110,22 @@ pub(crate) struct Status {
     pub(crate) members: Vec<u64>,
 }
 
-/// The last vote that a node has on its disk.
+/// The last vote that a node has persisted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct Vote {
     pub(crate) term: u64,
     pub(crate) node: u64,
 }
 
-/// What became of a fault.
+/// Outcome of a fault injection.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "outcome", rename_all = "kebab-case")]
 pub(crate) enum Outcome {
-    /// It happened, and what it did was seen.
+    /// The fault was injected and its effect was observed.
     Installed,
-    /// It was not tried.
+    /// The fault was not attempted.
     Skipped { reason: String },
-    /// It was tried, and nobody can say that it happened as meant.
+    /// The fault was attempted, but its effect could not be confirmed.
     Indeterminate { reason: String },
 }
 
@@ -143,11 +143,11 @@ impl Outcome {
     }
 }
 
-/// One line.
+/// A line of the history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(tag = "ev", rename_all = "kebab-case")]
 pub(crate) enum Line {
-    /// The first line.
+    /// The first line, with the run's parameters.
     Run {
         seed: u64,
         nodes: usize,
@@ -155,13 +155,13 @@ pub(crate) enum Line {
         version: String,
         plan: Vec<String>,
         redis: bool,
-        /// How it is run again.
+        /// Command that repeats the run.
         #[serde(default)]
         again: String,
-        /// Players who use the official client.
+        /// Number of players that use the official client.
         #[serde(default)]
         npm: u32,
-        /// Games by rules of their own that are played, the first one first.
+        /// The games with scripted rules, in the order in which they are played.
         #[serde(default)]
         games: Vec<String>,
     },
@@ -177,7 +177,7 @@ pub(crate) enum Line {
         t: Nanos,
         op: OpId,
         class: Class,
-        /// The server's code, or why there is no answer.
+        /// The server's error code, or the reason why there was no response.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         code: String,
         #[serde(default, skip_serializing_if = "Value::is_null")]
@@ -189,7 +189,7 @@ pub(crate) enum Line {
         node: usize,
         player: String,
         session: String,
-        /// The server's id of this connection.
+        /// The socket id assigned by the server.
         socket: String,
         #[serde(flatten)]
         heard: Heard,
@@ -213,14 +213,14 @@ pub(crate) enum Line {
         #[serde(flatten)]
         life: Life,
     },
-    /// How a node stands, as it says itself.
+    /// Sample of a node's Raft status.
     Sample {
         t: Nanos,
         node: usize,
         #[serde(flatten)]
         status: Status,
     },
-    /// What a node's process and folder take.
+    /// Sample of the resource usage of a node's process and data directory.
     Footprint {
         t: Nanos,
         node: usize,
@@ -228,28 +228,28 @@ pub(crate) enum Line {
         open_files: u64,
         folder_bytes: u64,
     },
-    /// What Redis holds of the mirror.
+    /// Sample of the Redis mirror's progress.
     Mirror {
         t: Nanos,
-        /// When Redis was asked, unless that is unknown.
+        /// When the query was sent, if known.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         asked: Option<Nanos>,
         up: bool,
         cluster: String,
         applied: u64,
     },
-    /// A part of the run begins: `healthy`, `faults`, `healed`, `converged`, `final-reads`, …
+    /// Start of a phase of the run: `healthy`, `faults`, `healed`, `converged`, `final-reads`, …
     Phase {
         t: Nanos,
         phase: String,
     },
-    /// A battle's report: the type of each message, and the digest that its hearers wrote down.
+    /// A battle's report: each message's type, and its digest as its recipients record it.
     Report {
         t: Nanos,
         room: String,
         messages: Vec<(String, String)>,
     },
-    /// What was found at the end by asking.
+    /// An observation made by querying the cluster at the end of the run.
     Found {
         t: Nanos,
         about: String,

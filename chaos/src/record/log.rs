@@ -1,5 +1,5 @@
-//! What a node's process writes: each line goes to `logs/node-N.log`, behind its time, the number of the
-//! process's life and the stream.
+//! Captures a node's output in `logs/node-N.log`. Each line is prefixed with its time, the node's start number and the
+//! stream name.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read, Write as _};
@@ -13,40 +13,40 @@ use tokio::sync::watch;
 
 use crate::broken::{Broken, Doing as _};
 
-/// The folder of logs in the evidence.
+/// Name of the log directory in the evidence.
 pub(crate) const FOLDER: &str = "logs";
-/// Lines that are shown of a node that does not start.
+/// Number of lines shown for a node that fails to start.
 const LAST_LINES: usize = 8;
 
-/// Where the log of a node is.
+/// Returns the path of a node's log.
 pub(crate) fn path(evidence: &Path, place: usize) -> PathBuf {
     evidence.join(FOLDER).join(format!("node-{}.log", place + 1))
 }
 
-/// A log that is being written.
+/// Writer for a node's log.
 #[derive(Clone)]
 pub(crate) struct Log {
     path: PathBuf,
     file: Arc<Mutex<File>>,
     began: Instant,
-    /// The last life that has said that it is ready.
+    /// Start number of the latest process that logged that it is ready.
     ready: watch::Sender<u32>,
 }
 
 impl Log {
     pub(crate) fn make(evidence: &Path, place: usize, began: Instant) -> Result<Self, Broken> {
-        std::fs::create_dir_all(evidence.join(FOLDER)).doing("make the folder of logs")?;
+        std::fs::create_dir_all(evidence.join(FOLDER)).doing("create the log directory")?;
         let path = path(evidence, place);
-        let file = File::create(&path).doing("make a log")?;
+        let file = File::create(&path).doing("create a log file")?;
         Ok(Self { path, file: Arc::new(Mutex::new(file)), began, ready: watch::Sender::new(0) })
     }
 
-    /// Whether some life has written this.
+    /// Whether the process with this start number has logged the text.
     pub(crate) fn says(&self, life: u32, words: &str) -> bool {
         self.lines_of(life).iter().any(|line| line.contains(words))
     }
 
-    /// The last lines of some life, for whoever has the terminal and not the files.
+    /// Returns the last lines of the process with this start number, for display in the terminal.
     pub(crate) fn last_words(&self, life: u32) -> String {
         let lines = self.lines_of(life);
         lines[lines.len().saturating_sub(LAST_LINES)..].join("\n")
@@ -62,7 +62,7 @@ impl Log {
             .collect()
     }
 
-    /// Reads what a process writes until it ends.
+    /// Copies a process's output stream to the log until it ends.
     pub(crate) fn follow(
         &self,
         life: u32,
@@ -74,7 +74,7 @@ impl Log {
             for line in BufReader::new(from).split(b'\n').map_while(Result::ok) {
                 let text = String::from_utf8_lossy(&line);
                 let at = log.began.elapsed().as_nanos();
-                // One write for each line, so that nothing is lost if this program dies.
+                // Use one unbuffered write per line, so that nothing is lost if this program dies.
                 let _ =
                     log.file.lock().write_all(format!("{at} {life} {stream} {text}\n").as_bytes());
                 if text.starts_with("READY ") {
@@ -84,14 +84,14 @@ impl Log {
         })
     }
 
-    /// Waits until this life has said that it is ready.
+    /// Waits until the process with this start number has logged that it is ready.
     pub(crate) async fn ready(&self, life: u32) {
-        // The sender is our own.
+        // Cannot fail: `self` owns the sender.
         let _ = self.ready.subscribe().wait_for(|ready| *ready >= life).await;
     }
 }
 
-/// A line that was read again.
+/// A parsed line of a node's log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Written {
     pub(crate) at: u64,
@@ -99,7 +99,7 @@ pub(crate) struct Written {
     pub(crate) text: String,
 }
 
-/// Reads a kept log.
+/// Reads a saved log.
 pub(crate) fn read(evidence: &Path, place: usize) -> Result<Vec<Written>, Broken> {
     let text = std::fs::read(path(evidence, place)).doing("read a node's log")?;
     let text = String::from_utf8_lossy(&text);
@@ -120,12 +120,12 @@ mod tests {
 
     #[tokio::test]
     async fn lines_are_kept_with_the_life_that_wrote_them() {
-        let folder = tempfile::tempdir().expect("a folder");
-        let log = Log::make(folder.path(), 0, Instant::now()).expect("a log");
-        log.follow(1, "out", &b"a b c\nREADY {}\n"[..]).join().expect("it ends");
+        let folder = tempfile::tempdir().expect("create a directory");
+        let log = Log::make(folder.path(), 0, Instant::now()).expect("create the log");
+        log.follow(1, "out", &b"a b c\nREADY {}\n"[..]).join().expect("the reader finishes");
         log.ready(1).await;
-        log.follow(2, "err", &b"d"[..]).join().expect("it ends");
-        let lines = read(folder.path(), 0).expect("it is there");
+        log.follow(2, "err", &b"d"[..]).join().expect("the reader finishes");
+        let lines = read(folder.path(), 0).expect("the log exists");
         let told: Vec<_> = lines.iter().map(|line| (line.life, line.text.as_str())).collect();
         assert_eq!(told, [(1, "a b c"), (1, "READY {}"), (2, "d")]);
         assert_eq!(log.last_words(1), "a b c\nREADY {}");

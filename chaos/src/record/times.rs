@@ -1,16 +1,17 @@
-//! Times as servers write them, and when a line was written that was read some time later.
+//! Parses server timestamps, and estimates when log lines were written from when they were read.
 
 use super::Nanos;
 
-/// Nanoseconds.
+/// One second in nanoseconds.
 pub(crate) const SECOND: i64 = 1_000_000_000;
 
-/// Nanoseconds from 1970 to a time like `2026-11-29T08:00:00.000Z`, with as many digits behind the point as there are.
+/// Parses a time such as `2026-11-29T08:00:00.000Z` into nanoseconds since the Unix epoch. Accepts any number of
+/// fractional digits.
 pub(crate) fn since_epoch(text: &str) -> Option<i64> {
     let number = |from: usize, to: usize| text.get(from..to)?.parse::<i64>().ok();
     let (year, month, day) = (number(0, 4)?, number(5, 7)?, number(8, 10)?);
     let (hour, minute, second) = (number(11, 13)?, number(14, 16)?, number(17, 19)?);
-    // Years that begin in March end with the day that some of them lack.
+    // Count years from March, so that the leap day is the last day of the year.
     let (year, month) = if month < 3 { (year - 1, month + 9) } else { (year, month - 3) };
     let leap_days = year / 4 - year / 100 + year / 400;
     let days = 365 * year + leap_days + (153 * month + 2) / 5 + day - 1 - 719_468;
@@ -21,10 +22,10 @@ pub(crate) fn since_epoch(text: &str) -> Option<i64> {
     seconds.checked_mul(SECOND)?.checked_add(part)
 }
 
-/// When lines of one process were written, which has put its own time (of [`since_epoch`]) into some: each was read at
-/// some moment (of this program's clock), and how much later that was than its writing is not known. The line that came
-/// fastest says by how much the clocks differ; a line never was written later than it was read. Nobody may have set the
-/// process's clock meanwhile.
+/// Estimates when each line of one process was written, on this program's clock. Each input is the time at which the
+/// line was read and, if present, its own timestamp (from [`since_epoch`]). The line with the smallest delay gives the
+/// offset between the clocks, so no estimate is later than its read time. Assumes that the process's clock was not
+/// changed.
 pub(crate) fn written(lines: &[(Nanos, Option<i64>)]) -> Vec<Nanos> {
     let mut written: Vec<Nanos> = lines.iter().map(|(read, _)| *read).collect();
     let told: Vec<(usize, i64)> = lines

@@ -1,5 +1,4 @@
-//! What a run was like, in numbers: how much was asked and answered, how long nobody could write, what was
-//! survived.
+//! Statistics of a run: operation counts and latencies, write outages, and the faults survived.
 
 use std::collections::BTreeMap;
 
@@ -9,23 +8,23 @@ use crate::evidence::{Evidence, Fault, Op, seconds};
 use crate::faults::Effect;
 use crate::record::{Call, Class, Life, Nanos, Outcome};
 
-/// How long after a fault's end a gap is still put down to it.
+/// A write outage within this time after a fault's end is attributed to that fault.
 const AFTERMATH: Nanos = 1_000_000_000;
 const MILLI: f64 = 1e6;
 
-/// Operations of one kind.
+/// Statistics for one kind of operation.
 #[derive(Clone, Debug, Default, Serialize)]
 pub(crate) struct Kind {
     pub(crate) ok: usize,
     pub(crate) fail: usize,
     pub(crate) info: usize,
-    /// Of those that were ok, milliseconds.
+    /// Latency of successful operations, in milliseconds.
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
     pub(crate) max_ms: f64,
 }
 
-/// One fault and how long nobody's write was acknowledged because of it.
+/// A fault, and the longest time without an acknowledged write that it caused.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Gap {
     pub(crate) fault: u32,
@@ -41,7 +40,7 @@ pub(crate) struct Gap {
 pub(crate) struct Measures {
     pub(crate) kinds: BTreeMap<&'static str, Kind>,
     pub(crate) gaps: Vec<Gap>,
-    /// Processes that were killed and came back.
+    /// Numbers of process kills and restarts.
     pub(crate) kills: usize,
     pub(crate) restarts: usize,
     pub(crate) power_cuts: usize,
@@ -72,7 +71,7 @@ impl Measures {
             let at = |part: f64| share(&times, part);
             (name, Kind { p50_ms: at(0.5), p99_ms: at(0.99), max_ms: at(1.0), ..kind })
         });
-        // The deaths at the very end are followed by nothing.
+        // Exclude the kills at the end of the run, which have no restart.
         let end = evidence.phase("end").unwrap_or(Nanos::MAX);
         let lives = |wanted: fn(&Life) -> bool| {
             evidence.lives.iter().filter(|(at, _, life)| *at < end && wanted(life)).count()
@@ -103,7 +102,7 @@ impl Measures {
     }
 }
 
-/// The value below which such a part of sorted values lies.
+/// Returns the given quantile of sorted values.
 pub(crate) fn share(sorted: &[f64], part: f64) -> f64 {
     let last = sorted.len().saturating_sub(1);
     sorted.get((last as f64 * part).ceil() as usize).copied().unwrap_or_default()
@@ -128,7 +127,7 @@ fn gaps(evidence: &Evidence) -> Vec<Gap> {
     faults.into_iter().map(gap).collect()
 }
 
-/// The longest time without an acknowledged write that touches this time, milliseconds.
+/// Returns the longest interval without an acknowledged write that overlaps the given range, in milliseconds.
 fn longest(acked: &[Nanos], from: Nanos, to: Nanos) -> f64 {
     let pairs = acked.windows(2).filter_map(|pair| match pair {
         [before, after] if *after >= from && *before <= to => Some((after - before) as f64 / MILLI),
