@@ -1,4 +1,4 @@
-//! A running server: its parts put together, its port served, its end.
+//! The running server: assembling its components, serving its port, and shutting down.
 
 pub(crate) mod packs;
 pub mod run;

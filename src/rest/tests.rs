@@ -1,4 +1,4 @@
-//! The routes, asked through everything that is served, with a real one-node cluster beneath.
+//! Tests of the routes through the full middleware stack, on a real single-node cluster.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,7 +23,7 @@ const CREATE: &str = "/api/v1/auth/create-guest";
 const RENAME: &str = "/api/v1/auth/update-player-name";
 const NOBODY: &str = "AAAAAAAAAAAAAAAAAAAAA";
 
-/// A node and its routes.
+/// A test node and its router.
 pub(super) struct Node {
     node: testing::Node,
     service: Router,
@@ -48,7 +48,7 @@ impl Answer {
         self.headers.get(name).map(|value| value.to_str().unwrap())
     }
 
-    /// All values of a header, in lower case, as one list.
+    /// Returns all values of a header as one lower-case list.
     fn list(&self, name: &str) -> String {
         let all: Vec<_> = self.headers.get_all(name).iter().map(|v| v.to_str().unwrap()).collect();
         all.join(", ").to_ascii_lowercase()
@@ -179,7 +179,7 @@ async fn a_name_is_changed_and_checked_in_the_contracts_order() {
             "名称长度不能超过30个字符",
             "VALIDATION_ERROR",
         ),
-        // Each counts twice, as in the clients' language.
+        // Each emoji is two UTF-16 code units, as JavaScript counts it.
         (
             json!({"playerId": id, "name": "🐠".repeat(16)}),
             400,
@@ -189,7 +189,7 @@ async fn a_name_is_changed_and_checked_in_the_contracts_order() {
     ] {
         node.rename(&body).await.is(status, message, code);
     }
-    // The query gets past the guard; the body must still be complete.
+    // An ID in the query satisfies the guard, but the body must still be complete.
     let answer = node.put_json(&format!("{RENAME}?playerId={id}"), "").await;
     answer.is(400, "Required", "VALIDATION_ERROR");
     let answer = node.send(Request::put(RENAME).body(Body::empty()).unwrap()).await;

@@ -1,4 +1,4 @@
-//! `/api/v1/auth`: exchanging, checking and giving up tokens (contract 1.6).
+//! `/api/v1/auth`: refreshing, verifying and revoking tokens (contract 1.6).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,17 +20,17 @@ use crate::system::random;
 const REFRESH_FAILED: (&str, &str) = ("令牌刷新失败", "REFRESH_ERROR");
 const LOGOUT_FAILED: (&str, &str) = ("登出失败", "LOGOUT_ERROR");
 
-/// Longest wait for other nodes to know of a logout. From then on those that don't know refuse to answer,
-/// since it is longer than they may be behind.
+/// How long a logout waits for other nodes to apply it. This exceeds the maximum staleness, so a node that has not
+/// applied it by then accepts no tokens.
 const LOGOUT_PATIENCE: Duration = Duration::from_millis(1_500);
 
-/// An access token, the refresh token that renews it, and the player they are for.
+/// An access token, the refresh token that renews it, and their player.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AuthResult {
     access_token: String,
     refresh_token: String,
-    /// Lifetime of the access token, seconds.
+    /// Lifetime of the access token, in seconds.
     expires_in: u64,
     player: Owner,
 }
@@ -47,7 +47,7 @@ struct Owner {
 }
 
 impl AuthResult {
-    /// Signs what the log has given.
+    /// Signs the token pair that the state machine issued.
     pub(super) fn of(app: &App, issued: &Issued) -> Self {
         let SignedPair { access, refresh } = app.tokens.sign(issued);
         Self {
@@ -66,31 +66,32 @@ impl AuthResult {
 /// The refresh token to exchange.
 #[derive(ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(dead_code, reason = "a form, read by hand")]
+#[expect(dead_code, reason = "describes a form that is parsed manually")]
 struct RefreshForm {
     #[schema(min_length = 1)]
     refresh_token: String,
 }
 
-/// Exchange a refresh token for a new pair.
+/// Exchange a refresh token for a new token pair.
 ///
-/// A refresh token is good once. If the answer was lost, the same token gets the same pair again for 10 minutes. An older
-/// one is refused, and ends the whole login: somebody else may have a copy.
-// The log decides, so no other check is needed than the signature.
+/// A refresh token can be used once. If the response was lost, the same token returns the same pair for 10 minutes. An
+/// older token is rejected and revokes the whole login, because it may have been stolen.
+// The state machine validates the token, so only its signature is checked here.
 #[utoipa::path(
     post, path = "/api/v1/auth/refresh", tag = "Tokens",
     params(idempotency::Key),
     request_body(content((RefreshForm = "application/json"), (RefreshForm = "application/x-www-form-urlencoded"))),
     responses(
-        (status = 200, description = "The new pair. Store both tokens in place of the old ones.", body = Success<AuthResult>),
+        (status = 200, description = "The new pair. Replace both stored tokens with it.", body = Success<AuthResult>),
         (
             status = 400, body = ErrorBody<'static>,
-            description = "`VALIDATION_ERROR`: `refreshToken` is missing or empty. \
-                `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: the header or the body can't be read."
+            description = "`VALIDATION_ERROR`: `refreshToken` is missing or empty. `INVALID_IDEMPOTENCY_KEY`, `MALFORMED_BODY`: \
+             the header or the body is invalid."
         ),
         (
             status = 401, body = ErrorBody<'static>,
-            description = "`REFRESH_TOKEN_INVALID`: it is expired, revoked, used before, or no refresh token. Log in again."
+            description = "`REFRESH_TOKEN_INVALID`: the token is expired, revoked, already used, or not a refresh token. Log in \
+             again."
         ),
         (status = 500, description = "`REFRESH_ERROR`: no new pair was issued.", body = ErrorBody<'static>),
         answers::BodyRefused, answers::Limited, answers::Reused, answers::Unsure,
@@ -124,7 +125,7 @@ pub(super) async fn refresh(
         ) => refresh_token_invalid(),
         error => ApiError::proposal(error, REFRESH_FAILED),
     })?;
-    // The answer to another token that was given under this key.
+    // Detect a stored response to a different token with the same key.
     let next = issued.pair.refresh;
     if keyed && (next == claims.token || next.family() != claims.token.family()) {
         return Err(idempotency::reused());
@@ -145,19 +146,19 @@ struct LoggedOut {
 
 /// Log out.
 ///
-/// Revokes the access token and all others of the same login, its refresh token included. Once this has answered, no
-/// node accepts them.
+/// Revokes the access token and all other tokens of the same login, including its refresh token. Once the response is
+/// sent, no node accepts them.
 #[utoipa::path(
     post, path = "/api/v1/auth/logout", tag = "Tokens",
     params(idempotency::Key),
     responses(
-        (status = 200, description = "The login is over.", body = LoggedOut),
-        (status = 400, description = "`INVALID_IDEMPOTENCY_KEY`: the header can't be read.", body = ErrorBody<'static>),
+        (status = 200, description = "The login was revoked.", body = LoggedOut),
+        (status = 400, description = "`INVALID_IDEMPOTENCY_KEY`: the header is invalid.", body = ErrorBody<'static>),
         (status = 413, description = "`PAYLOAD_TOO_LARGE`: the request is too large.", body = ErrorBody<'static>),
-        (status = 500, description = "`LOGOUT_ERROR`: the tokens are still accepted.", body = ErrorBody<'static>),
+        (status = 500, description = "`LOGOUT_ERROR`: the tokens are still valid.", body = ErrorBody<'static>),
         (
             status = 507, body = ErrorBody<'static>,
-            description = "`REVOCATIONS_FULL`: the cluster can't keep another revocation; the tokens are still accepted."
+            description = "`REVOCATIONS_FULL`: the cluster cannot store any more revocations; the tokens are still valid."
         ),
         answers::NoToken, answers::Limited, answers::Reused, answers::Unsure,
     ),
@@ -178,17 +179,17 @@ pub(super) async fn logout(
     let revoke = RevokeToken { token, remaining_ms };
     let committed = app.cluster.propose(revoke, key).await;
     let index = committed.map_err(|error| ApiError::proposal(&error, LOGOUT_FAILED))?.index;
-    // Answered without being done: another token was given up under this key.
+    // The reply was a stored one: this key was used to revoke a different token.
     if keyed && !app.cluster.read(|machine, _| machine.is_revoked(token)).value {
         return Err(idempotency::reused());
     }
     if let Some(blacklist) = &app.blacklist {
-        // Nobody waits for it: it is written again if this fails.
+        // Do not wait for Redis. A failed write is retried later.
         let blacklist = Arc::clone(blacklist);
         tokio::spawn(async move { blacklist.write(token, remaining_ms).await });
     }
     if !app.cluster.applied_everywhere(index, LOGOUT_PATIENCE).await {
-        tracing::debug!(raft.index = index, "some nodes did not say that they know of a logout");
+        tracing::debug!(raft.index = index, "some nodes did not confirm a logout in time");
     }
     Ok(done())
 }
@@ -203,7 +204,7 @@ struct Verified {
     data: TokenData,
 }
 
-/// What a token said of its player when it was issued.
+/// The player data that the token contained when it was issued.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct TokenData {
@@ -214,13 +215,13 @@ struct TokenData {
     email: Option<String>,
 }
 
-/// Check an access token.
+/// Verify an access token.
 ///
-/// Returns what it says of its player, if it is still accepted.
+/// Returns the token's player data if it is still valid.
 #[utoipa::path(
     get, path = "/api/v1/auth/verify", tag = "Tokens",
     responses(
-        (status = 200, description = "The token is accepted.", body = Verified),
+        (status = 200, description = "The token is valid.", body = Verified),
         answers::NoToken, answers::Limited, answers::Unsure,
     ),
     security(("bearer" = [])),

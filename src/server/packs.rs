@@ -1,5 +1,5 @@
-//! Puts the rules that a studio brings into the log: they are durable on a majority before a battle is played by them, and
-//! a node that lacks them takes them from there.
+//! Stores scripted rules in the Raft log, so that they are durable on a majority before any battle uses them. A node
+//! that lacks them loads them from there.
 
 use std::time::Duration;
 
@@ -12,24 +12,25 @@ use tracing::{info, warn};
 use crate::battle::engines::Engines;
 use crate::battle::studio;
 
-/// How often it is looked whether the active pack is in the log, while a new cluster comes up and later.
+/// Intervals between checks that the active pack is in the Raft log: short while a new cluster starts, longer
+/// afterwards.
 const LOOK_SOON: Duration = Duration::from_millis(50);
 const LOOK_LATER: Duration = Duration::from_millis(500);
 const LOOKS_SOON: u32 = 200;
 
-/// Why rules are not in the log.
+/// Error in storing rules in the Raft log.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StoreError {
-    /// They are not here.
+    /// This node has not loaded the rules.
     #[error("this node has not loaded {0}")]
     Unknown(PackRef),
-    /// They have too many bytes, even deflated.
-    #[error("the rules have {0} bytes, deflated, and may have {PACK_BYTES_MAX}")]
+    /// The rules are too large, even when deflated.
+    #[error("the rules are {0} bytes after compression, but the limit is {PACK_BYTES_MAX}")]
     TooLarge(usize),
-    /// They can't be packed.
-    #[error("pack the rules: {0}")]
+    /// The rules cannot be compressed.
+    #[error("cannot compress the rules: {0}")]
     Pack(#[from] std::io::Error),
-    /// The log did not take them.
+    /// The proposal failed.
     #[error(transparent)]
     Propose(#[from] ProposeError),
 }
@@ -38,7 +39,7 @@ pub(crate) fn is_whole(cluster: &Cluster, pack: &PackRef) -> bool {
     cluster.read(|_, records| PacksView::of(records).is_whole(pack)).value
 }
 
-/// Stores a pack part by part, unless it is there. Several nodes may do so at once.
+/// Stores a pack in parts, unless it is already stored. Several nodes may do so concurrently.
 pub(crate) async fn store(
     cluster: &Cluster,
     engines: &Engines,
@@ -59,15 +60,16 @@ pub(crate) async fn store(
         let bytes = Blob(bytes.into());
         let command = StorePack { pack: pack.clone(), part, parts: count, bytes };
         if let Err(error) = cluster.propose(command, None).await {
-            // A node of another build may have been quicker, with other bytes for the same rules.
+            // A node with another build may have stored the same rules first, with different bytes.
             return if is_whole(cluster, pack) { Ok(()) } else { Err(error.into()) };
         }
     }
-    info!(%pack, bytes = packed.len(), "rules are stored in the log");
+    info!(%pack, bytes = packed.len(), "stored the rules in the Raft log");
     Ok(())
 }
 
-/// Loads the rules by which battles begin, and those that came last, which will be the next ones: nobody shall wait for it.
+/// Preloads the active rules and the most recently stored ones, which will be activated next, so that no battle waits
+/// for them.
 async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     let wanted = cluster.read(|machine, records| {
         let stored = PacksView::of(records).list();
@@ -77,19 +79,19 @@ async fn load(cluster: &Cluster, engines: &Engines, tried: &mut Vec<PackRef>) {
     });
     let wanted = wanted.value.into_iter().flatten();
     for pack in wanted.filter(|pack| !engines.is_loaded(pack)) {
-        // What fails here once is tried again when somebody wants to play by it.
+        // A pack that failed to load here is retried when a battle needs it.
         if tried.contains(&pack) {
             continue;
         }
         tried.truncate(PACKS_STORED_MAX - 1);
         tried.insert(0, pack.clone());
         let engines = engines.clone();
-        // Why it can't be is in the log.
+        // A failure is logged by `Engines`.
         let _ = tokio::task::spawn_blocking(move || engines.get(&pack).is_some()).await;
     }
 }
 
-/// Stores the active pack if this node has it and the log does not: a new cluster begins with one that nobody has stored.
+/// Stores the active pack if this node has it and the Raft log does not, as happens when a new cluster starts.
 pub(crate) async fn keep(cluster: Cluster, engines: Engines) {
     let (mut looks, mut tried) = (0, Vec::new());
     loop {
@@ -99,7 +101,7 @@ pub(crate) async fn keep(cluster: Cluster, engines: Engines) {
             && let Err(error) = store(&cluster, &engines, &pack).await
             && looks == LOOKS_SOON
         {
-            warn!(%pack, %error, "the active rules can't be stored, so nobody can play");
+            warn!(%pack, %error, "failed to store the active rules; no battles can start");
         }
         load(&cluster, &engines, &mut tried).await;
         looks = (looks + 1).min(LOOKS_SOON + 1);

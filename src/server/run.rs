@@ -1,12 +1,11 @@
-//! The serving loop: accepts connections, answers requests, and stops when told to.
+//! The serving loop: accepts connections and serves requests until it is stopped.
 //!
-//! The listener and the stop signal are arguments, so that tests bring their own. Nagle's algorithm
-//! is off on every connection: a turn is a few hundred bytes that somebody waits for. Each connection of
-//! a client that vanished or never finishes has its end: what it is about decides when (`net/silence.rs`,
-//! `run/body.rs`).
+//! The listener and the stop signal are arguments, so that tests can supply their own. Nagle's algorithm is disabled on
+//! every connection, because a turn is a few hundred latency-sensitive bytes. A connection whose client vanishes or
+//! stalls always times out, after a time that depends on its state (`net`, `run/body.rs`).
 //!
-//! The port answers from the first moment. While the log is being replayed it says so
-//! ([`while_starting`]), so that nobody takes a starting node for a dead one.
+//! The port responds from the start. While the Raft log is being replayed, it reports that ([`while_starting`]), so
+//! that a starting node is not mistaken for a dead one.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -43,41 +42,41 @@ mod body;
 
 use body::Arriving;
 
-/// Read buffer of a connection: a request line and headers that don't fit are answered with 431.
+/// Size of a connection's read buffer. A request whose request line and headers do not fit gets a 431.
 pub(crate) const HEADER_BYTES_MAX: usize = 64 * 1024;
-/// Time for requests in flight to be answered once the server stops.
+/// Timeout for in-flight requests to complete when the server stops.
 const REQUEST_PATIENCE: Duration = Duration::from_secs(2);
-/// Least time for the log to say that this node is about to go.
+/// Minimum timeout for committing to the Raft log that this node is draining.
 const DRAIN_PATIENCE: Duration = Duration::from_secs(1);
-/// Time for another node to take the lead.
+/// Timeout for transferring leadership.
 const HAND_OVER_PATIENCE: Duration = Duration::from_secs(2);
-/// Time for the log to say that this node is gone.
+/// Timeout for committing to the Raft log that this node has left.
 const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
-/// Time for connections that were cut to notice it.
+/// Timeout for connections to close after they have been disconnected.
 const CUT_PATIENCE: Duration = Duration::from_secs(2);
-/// Pause after a failed accept: out of file descriptors, most often.
+/// Delay after a failed accept, which usually means that there are no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-/// Refused connections are reported at most this often.
+/// Minimum interval between log lines about refused connections.
 const REPORT_PERIOD: Duration = Duration::from_secs(5);
 
-/// All that answers on the port.
+/// Builds the complete service for the port.
 pub fn service(app: &Arc<App>) -> Router {
     service_with(app, Router::new())
 }
 
-/// The routes and further ones, then the layers around them, outermost last.
+/// Builds the routes, merges `further` into them, and adds the layers, outermost last.
 fn service_with(app: &Arc<App>, further: Router) -> Router {
     let routes = app.gateway.serve_before(rest::router(app.clone()).merge(further));
     let service = rest::with_cors(rest::with_metrics(routes, app), &app.settings);
     rest::in_any_spelling(service, app)
 }
 
-/// Serves until `stop` comes; then lets requests in flight finish and cuts what is left.
+/// Serves until `stop` completes, then lets in-flight requests finish and closes the remaining connections.
 pub async fn run(listener: TcpListener, app: Arc<App>, stop: impl Future<Output = ()>) {
     run_with(listener, app, Router::new(), stop).await;
 }
 
-/// The same, with further routes.
+/// Like [`run`], with additional routes.
 pub(crate) async fn run_with(
     listener: TcpListener,
     app: Arc<App>,
@@ -108,27 +107,27 @@ pub(crate) async fn run_with(
     }
 }
 
-/// Before a node of several stops: balancers are told, other nodes are the homes of its battles, another one leads, clients go elsewhere a few at a
-/// time, and the others take over what this one did.
+/// Drains a node of a multi-node cluster before it stops: gives load balancers time to notice, moves its battles to
+/// other coordinators, transfers leadership, disconnects clients gradually, and then leaves.
 async fn make_way(app: &App) {
     let settings = &app.settings;
-    // First of all: those who play on hear of their next choices by nodes that stay.
+    // Move the battles first, so that their players get further updates from nodes that stay.
     let noticed = Instant::now() + settings.drain_notice;
     if !app.cluster.drain(settings.drain_notice.max(DRAIN_PATIENCE)).await {
-        warn!("the homes of battles stay here until this node is gone");
+        warn!("failed to move battles to other coordinators; they stay here until this node stops");
     }
     sleep_until(noticed).await;
-    // What is proposed meanwhile is answered by whoever leads then.
+    // Proposals made in the meantime are answered by the new leader.
     if let Some(leader) = app.cluster.hand_over(HAND_OVER_PATIENCE).await {
-        info!(leader = leader.0, "another node leads");
+        info!(leader = leader.0, "transferred leadership");
     }
     app.gateway.drain(settings.drain_period).await;
     if !app.cluster.leave(app.gateway.settings.grace_ms, LEAVE_PATIENCE).await {
-        warn!("the others were not told that this node goes");
+        warn!("failed to notify the other nodes that this node is leaving");
     }
 }
 
-/// Says on the port that the node is starting, until `start` is done.
+/// Serves the routes of a starting node until `start` completes.
 pub async fn while_starting<T>(
     listener: &TcpListener,
     connections: &Arc<LocalConnections>,
@@ -146,7 +145,7 @@ pub async fn while_starting<T>(
     tokio::join!(start, serve_until(listener, connections, &service, started.cancelled())).0
 }
 
-/// Accepts and answers until `stop` comes, then waits a little for the answers that are due.
+/// Accepts and serves connections until `stop` completes, then waits briefly for pending responses.
 pub(crate) async fn serve_until(
     listener: &TcpListener,
     connections: &Arc<LocalConnections>,
@@ -167,7 +166,7 @@ pub(crate) async fn serve_until(
                     None => refused.count(connections),
                 },
                 Err(error) => {
-                    seldom!(warn, error; %error, "a connection could not be accepted");
+                    seldom!(warn, error; %error, "failed to accept a connection");
                     sleep(ACCEPT_PAUSE).await;
                 }
             },
@@ -176,11 +175,12 @@ pub(crate) async fn serve_until(
     draining.cancel();
     let answered = async { while requests.join_next().await.is_some() {} };
     if timeout(REQUEST_PATIENCE, answered).await.is_err() {
-        debug!("some requests are cut");
+        debug!("aborting unfinished requests");
     }
 }
 
-/// One connection, until its last answer or its upgrade; `None` if there are too many.
+/// Returns a task that serves one connection until its last response or its upgrade, or `None` if there are too many
+/// connections.
 fn serve(
     stream: TcpStream,
     peer: SocketAddr,
@@ -189,7 +189,7 @@ fn serve(
     draining: &CancellationToken,
 ) -> Option<impl Future<Output = ()> + Send + 'static> {
     if let Err(error) = stream.set_nodelay(true).and_then(|()| net::watch(&stream)) {
-        debug!(%error, "a client left before it was served");
+        debug!(%error, "a client disconnected before it was served");
     }
     let stream = connections.admit(stream, peer)?;
     let (connections, service, draining) = (connections.clone(), service.clone(), draining.clone());
@@ -201,13 +201,13 @@ fn serve(
             }
             return;
         };
-        // What comes before HTTP has its memory only meanwhile.
+        // Boxed, so that the handshake before HTTP uses memory only while it runs.
         let entered = tokio::select! {
             entered = Box::pin(entrance.enter(stream, &handle)) => entered,
             () = draining.cancelled() => return,
         };
         if !connections.has_room_for(&handle) {
-            return debug!(address = %handle.address(), "an address has too many connections");
+            return debug!(address = %handle.address(), "an IP address has too many connections");
         }
         match entered {
             Ok(Entered::Plain(stream)) if entrance.wants_tls(&handle) => {
@@ -215,12 +215,13 @@ fn serve(
             }
             Ok(Entered::Plain(stream)) => answer(stream, handle, service, draining).await,
             Ok(Entered::Secure(stream)) => answer(stream, handle, service, draining).await,
-            Err(error) => debug!(%error, "a connection ended before it was one"),
+            Err(error) => debug!(%error, "a connection failed during its handshake"),
         }
     })
 }
 
-/// Plain HTTP where TLS is spoken: only whoever watches this node is answered, browsers are sent on, and the rest is told.
+/// Service for plain HTTP on a TLS port. Serves only the monitoring routes, redirects other `GET` and `HEAD` requests
+/// to HTTPS, and rejects the rest.
 fn sent_to_tls(service: Router) -> Router {
     Router::new().fallback(async move |request: Request| {
         let uri = request.uri();
@@ -232,12 +233,12 @@ fn sent_to_tls(service: Router) -> Router {
             (Some(host), Some(path)) if [Method::GET, Method::HEAD].contains(request.method()) => {
                 Redirect::permanent(&format!("https://{host}{path}")).into_response()
             }
-            _ => (StatusCode::FORBIDDEN, "this port wants https\n").into_response(),
+            _ => (StatusCode::FORBIDDEN, "this port requires https\n").into_response(),
         }
     })
 }
 
-/// Answers what comes over one stream, until its last answer or its upgrade.
+/// Serves HTTP on one stream until its last response or its upgrade.
 pub(crate) async fn answer<S>(
     stream: S,
     handle: Connection,
@@ -261,7 +262,7 @@ pub(crate) async fn answer<S>(
         }
     });
     let connection = http1::Builder::new()
-        // The stream has its own, which tells a slow head from a connection that is idle.
+        // The stream has its own timeout, which distinguishes slow headers from an idle connection.
         .header_read_timeout(None)
         .max_buf_size(HEADER_BYTES_MAX)
         .serve_connection(TokioIo::new(stream), answer)
@@ -279,7 +280,8 @@ pub(crate) async fn answer<S>(
     }
 }
 
-/// Connections above the bound; reported in sums, so that a flood does not flood the log too.
+/// Counts connections refused because of the limit. They are logged in batches, so that a connection flood does not
+/// flood the logs.
 #[derive(Default)]
 struct Refused {
     since_report: u64,
@@ -291,7 +293,7 @@ impl Refused {
         self.since_report += 1;
         if self.reported.is_none_or(|at| at.elapsed() >= REPORT_PERIOD) {
             let open = connections.count();
-            warn!(refused = self.since_report, open, "too many connections, new ones are closed");
+            warn!(refused = self.since_report, open, "too many connections; closing new ones");
             (self.since_report, self.reported) = (0, Some(Instant::now()));
         }
     }

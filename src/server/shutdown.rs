@@ -1,5 +1,5 @@
-//! How the program ends: gracefully when asked (by a signal, or as a child by its parent's end), by force
-//! when that takes too long.
+//! Process shutdown: graceful on a signal or, for a child process, when its parent exits; forced if that takes too
+//! long.
 
 use std::time::Duration;
 
@@ -9,12 +9,12 @@ use tracing::{info, warn};
 
 use crate::config::Settings;
 
-/// Time for a graceful stop; then the process ends anyway (contract 8.1).
+/// Timeout for a graceful shutdown, after which the process exits anyway (contract 8.1).
 pub const STOP_PATIENCE: Duration = Duration::from_secs(15);
-/// What of it is left at least once clients have been sent elsewhere, however long the settings let that last.
+/// Minimum time left for shutdown after clients have been drained, however long the settings allow the drain to take.
 const LAST_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Listens for SIGTERM and SIGINT from the moment it is made.
+/// Listens for SIGTERM and SIGINT from its creation on.
 pub struct StopSignal {
     terminate: Signal,
     interrupt: Signal,
@@ -22,7 +22,7 @@ pub struct StopSignal {
 }
 
 impl StopSignal {
-    /// Takes over both signals.
+    /// Installs handlers for both signals.
     pub fn listen() -> std::io::Result<Self> {
         Ok(Self {
             terminate: signal(SignalKind::terminate())?,
@@ -31,12 +31,12 @@ impl StopSignal {
         })
     }
 
-    /// The end of standard input counts as one, too: whoever holds its other end has ended.
+    /// Also treats the end of standard input as a stop signal, because it means that the parent process has exited.
     pub fn listen_to_input(&mut self) -> std::io::Result<()> {
         let (tell, told) = oneshot::channel();
-        // A thread of its own: nothing can be waited for here but by blocking.
+        // Use a separate thread, because reading standard input blocks.
         std::thread::Builder::new().name("lifeline".into()).spawn(move || {
-            // An error is an end as well.
+            // An error counts as the end of input.
             let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
             drop(tell);
         })?;
@@ -44,30 +44,30 @@ impl StopSignal {
         Ok(())
     }
 
-    /// Waits for the next one.
+    /// Waits for the next stop signal.
     pub async fn next(&mut self) {
         let name = tokio::select! {
             _ = self.terminate.recv() => "SIGTERM",
             _ = self.interrupt.recv() => "SIGINT",
             () = closed(&mut self.input_closed) => "end of input",
         };
-        info!(signal = name, "asked to stop");
+        info!(signal = name, "received a stop signal");
     }
 
-    /// Waits until a graceful stop has lasted too long, or somebody asks again.
+    /// Waits until the graceful shutdown times out or another stop signal arrives.
     pub async fn overdue(&mut self, settings: &Settings) {
         let sent_away = settings.drain_notice + settings.drain_period;
         let patience = STOP_PATIENCE.max(sent_away + LAST_PATIENCE);
         tokio::select! {
             () = tokio::time::sleep(patience) => {
-                warn!(seconds = patience.as_secs(), "stopping takes too long, end by force");
+                warn!(seconds = patience.as_secs(), "graceful shutdown timed out; forcing exit");
             }
-            () = self.next() => warn!("asked twice, end by force"),
+            () = self.next() => warn!("received a second stop signal; forcing exit"),
         }
     }
 }
 
-/// Ends once.
+/// Completes when standard input closes, and never again after that.
 async fn closed(input: &mut Option<oneshot::Receiver<()>>) {
     match input {
         Some(open) => {

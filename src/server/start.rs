@@ -1,4 +1,4 @@
-//! Puts the parts of a server together, in the order in which they need each other.
+//! Assembles the server's components in dependency order.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,43 +26,43 @@ use crate::reports::{self, LocalReports};
 use crate::rest::{App, BodyBudget, RateLimits};
 use crate::server::packs;
 
-/// How often this node looks whether it can serve.
+/// Interval between readiness checks.
 const READINESS_PERIOD: Duration = Duration::from_millis(100);
 
-/// Longest animation that stops the clocks, milliseconds (contract 5.8).
+/// Maximum time in milliseconds for which an animation pauses the clocks (contract 5.8).
 const ANIMATION_MAX_MS: u32 = 20_000;
 
-/// Why the server can't start.
+/// Error that prevents the server from starting.
 #[derive(Debug, thiserror::Error)]
 pub enum AppError {
-    /// The packs can't be loaded.
+    /// The packs cannot be loaded.
     #[error(transparent)]
     Engines(#[from] EnginesError),
-    /// This node's certificates can't be used.
+    /// This node's certificates cannot be used.
     #[error("PEER_CERTS: {0}")]
     Certificates(#[from] CertificateError),
-    /// The log can't be recovered.
+    /// The Raft log cannot be recovered.
     #[error(transparent)]
     Cluster(#[from] serverv2_raft::StartError),
-    /// Tokens can't be signed.
+    /// The secret for signing tokens is not usable.
     #[error(transparent)]
     Secret(#[from] SecretError),
-    /// Mails can't be sent.
+    /// Email delivery cannot be set up.
     #[error(transparent)]
     Mail(#[from] MailSetupError),
-    /// Accounts are kept elsewhere, or nowhere that can be reached.
+    /// The account storage does not match the cluster's, or is unreachable.
     #[error(transparent)]
     Records(#[from] OpenError),
-    /// It has another cluster's mirror.
+    /// Redis contains another cluster's mirror.
     #[error(transparent)]
     Mirror(#[from] ForeignMirror),
-    /// The workers can't be started.
-    #[error("start the battle workers: {0}")]
+    /// The workers cannot be started.
+    #[error("cannot start the battle workers: {0}")]
     Workers(std::io::Error),
 }
 
-/// Recovers this node's log and puts the parts together. Returns once this process is announced in
-/// the log; until then nothing can be read or proposed.
+/// Recovers this node's Raft log and assembles the components. Returns once this process has been announced in the Raft
+/// log; nothing can be read or proposed before that.
 pub async fn start(
     settings: Settings,
     readiness: Arc<LocalReadiness>,
@@ -71,7 +71,7 @@ pub async fn start(
     let engines = Engines::load_as(settings.packs_dir.as_deref(), settings.mode == Mode::Dev)?;
     let mailer = Mailer::new(&settings.mail)?;
     if settings.mode == Mode::Run && settings.mail.provider == MailProvider::Console {
-        tracing::warn!("EMAIL_PROVIDER is console: verification codes go to this log, to nobody");
+        tracing::warn!("EMAIL_PROVIDER is console: verification codes are logged and not emailed");
     }
     let armour = match settings.peer_certificates() {
         Some((folder, is_required)) => Some(PeerTls::open(folder, is_required)?),
@@ -79,7 +79,7 @@ pub async fn start(
     };
     if settings.peers_can_be_overheard() {
         tracing::warn!(
-            "what nodes say to each other is not encrypted: set PEER_CERTS, or PEER_TLS to off if their network is trusted"
+            "traffic between nodes is not encrypted: set PEER_CERTS, or set PEER_TLS to off if the network is trusted"
         );
     }
     if let Some(armour) = armour.clone() {
@@ -113,7 +113,7 @@ pub async fn start(
         LocalReports::start(&cluster, &engines, opened.database).map_err(AppError::Workers)?;
     if settings.redis.session_tokens {
         tracing::warn!(
-            "REDIS_SESSION_TOKENS is true: whoever reads that Redis can act as any player who is logged in"
+            "REDIS_SESSION_TOKENS is true: anyone who can read that Redis can act as any logged-in player"
         );
     }
     for ignored in settings.redis.ignored() {
@@ -154,7 +154,7 @@ pub async fn start(
     if let Some(mirror) = &mirror {
         mirror.start(gateway.delivered.clone(), gateway.host.clone());
     }
-    // Before the first battle.
+    // This must happen before the first battle.
     reports::tell_whether_wanted(&cluster, settings.reports.enabled).await;
     let database = reports.database.clone();
     tokio::spawn(reports::keep(cluster.clone(), database, settings.reports.retention()));
@@ -207,7 +207,7 @@ pub async fn start(
     Ok(app)
 }
 
-/// The mirror, if there is a Redis and it has no other cluster's.
+/// Creates the mirror if Redis is configured. Fails if Redis contains another cluster's mirror.
 async fn open_mirror(
     redis: Option<&Redis>,
     cluster: &Cluster,
@@ -224,7 +224,7 @@ async fn open_mirror(
     Mirror::new(redis.clone(), cluster.clone(), mirror).await.map(Some)
 }
 
-/// Who this node is, for clients and other services.
+/// Returns this node's identity for clients and other services.
 fn instance(settings: &Settings) -> Instance {
     Instance {
         id: settings.instance_id.clone(),
@@ -264,7 +264,7 @@ fn gateway_settings(settings: &Settings, connections: &LocalConnections) -> Gate
     }
 }
 
-/// A limit that several share: some seconds' worth may come at once.
+/// Builds a shared rate limit that allows a burst of three seconds' worth of events.
 fn rate_of(settings: &Settings, per_second: u32) -> EventRate {
     let burst = per_second.saturating_mul(3);
     EventRate { per_second, burst, overruns_max: settings.socket_overruns_max }
@@ -295,14 +295,14 @@ fn node_config(settings: &Settings, packs: &[PackRef]) -> NodeConfig {
     }
 }
 
-/// Who hears no majority can answer nothing that counts, whoever leads as far as it remembers. Who has never been sure of
-/// what it knows could not say of any token that it is good.
+/// Returns whether this node can serve. A node without contact to a majority cannot, even if it remembers a leader.
+/// Neither can one whose state has never been fresh, because it could not validate any token.
 fn can_serve(cluster: &Cluster) -> bool {
     cluster.status().ready && cluster.uncertainty().is_some_and(|age| age < MAJORITY_SILENT_MAX)
 }
 
-/// Consensus publishes figures, not events; looking at them is cheap. A node that was removed from its cluster
-/// lets its clients go, who find another one.
+/// Polls readiness, because Raft publishes metrics rather than events and reading them is cheap. A node that was
+/// removed from its cluster disconnects its clients, which then find another node.
 async fn watch_readiness(app: Arc<App>) {
     while app.readiness.now().0 != State::Draining {
         if app.cluster.is_removed() {
@@ -316,7 +316,7 @@ async fn watch_readiness(app: Arc<App>) {
 
 #[cfg(test)]
 pub(crate) mod testing {
-    //! A real one-node cluster in a temporary folder, gone with its handle.
+    //! A real single-node cluster in a temporary directory, removed on drop.
 
     use std::collections::BTreeMap;
 
@@ -324,16 +324,16 @@ pub(crate) mod testing {
     use crate::config::{self, Sources};
     use crate::system::open_files::CONNECTIONS_USUAL;
 
-    /// A started node.
+    /// A running test node.
     pub(crate) struct Node {
-        /// Its parts.
+        /// The node's components.
         pub(crate) app: Arc<App>,
-        // After the parts: fields are dropped in this order.
+        // Declared after `app`, so that it is dropped last.
         _folder: tempfile::TempDir,
     }
 
     impl Node {
-        /// A node with these flags; what they don't say is as in `dev`.
+        /// Starts a node with these flags. All other settings have their `dev` defaults.
         pub(crate) async fn start(flags: &[(&'static str, &str)]) -> Self {
             let folder = tempfile::tempdir().unwrap();
             let mut given: BTreeMap<&'static str, String> =

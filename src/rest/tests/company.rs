@@ -1,5 +1,5 @@
-//! Ratings, blocks, and why there is no match yet. The battles here are decided by command; real ones are fought in
-//! `tests/it/ratings.rs`.
+//! Tests of ratings, blocks and matchmaking explanations. Battles are ended by command here; `tests/it/ratings.rs`
+//! plays real ones.
 
 use std::sync::Arc;
 
@@ -17,13 +17,13 @@ use crate::battle::team::normalize;
 
 const RULES: &str = "competitive_ruleset";
 
-/// A line in which ratings come together slowly: everybody accepts one more each second.
+/// A queue whose rating window widens slowly, by one point per second.
 fn line() -> Line {
     let window = Window { initial: 0, per_second: 1, max: 400, patience_s: 180 };
     Line { rule_set: RULES.parse().unwrap(), pairing: Pairing::ByRating(window), ..Line::casual() }
 }
 
-/// A real one: a battle that can't be played is ended by its home.
+/// Returns a valid team, because the coordinator ends a battle that cannot be played.
 fn team(id: PlayerId) -> Arc<str> {
     let teams = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/teams.json"));
     let mut teams: Vec<Vec<Value>> = serde_json::from_str(&teams.unwrap()).unwrap();
@@ -56,7 +56,7 @@ impl Node {
         cluster.propose(JoinLine { join, line: line(), known: None }, None).await.unwrap();
     }
 
-    /// The only battle that runs ends so.
+    /// Ends the only running battle with this winner.
     async fn ends(&self, winner: Option<Seat>) {
         let cluster = &self.app().cluster;
         let live = |machine: &serverv2_machine::Machine| {
@@ -88,7 +88,7 @@ impl Node {
     }
 }
 
-/// Two guests who have fought by [`RULES`]; the first one has won.
+/// Creates two guests who have played one battle in [`RULES`]. The first has won.
 async fn fought(node: &Node) -> [String; 2] {
     let players = [node.guest().await, node.guest().await];
     for player in &players {
@@ -198,9 +198,9 @@ async fn a_player_is_told_why_nobody_is_found_and_when_somebody_fits() {
     let apart = node.explained(&ann).await["tickets"][0].take();
     assert_eq!((&apart["others"], &apart["reason"]), (&json!(1), &json!("too_far_apart")));
     let fits = apart["fitsInMs"].as_u64().unwrap();
-    assert!((20_000..=32_000).contains(&fits), "a difference of 32, one more each second: {fits}");
+    assert!((20_000..=32_000).contains(&fits), "a difference of 32 at one point per second: {fits}");
     let told = apart["explanation"].as_str().unwrap();
-    for part in ["with a rating of 1216", "One other player", "32 away; one fits in"] {
+    for part in ["with a rating of 1216", "One other player", "32 away; match possible in"] {
         assert!(told.contains(part), "{part}: {told}");
     }
 
@@ -248,7 +248,7 @@ async fn a_player_blocks_others_and_takes_it_back() {
     node.asked(Method::PUT, &nobodys).await.is(404, "玩家不存在", "PLAYER_NOT_FOUND");
     for number in 0..BLOCKS_MAX {
         let mut entropy = [0; 32];
-        // Six bits of a byte make a letter.
+        // Each ID character takes six bits of a byte.
         (entropy[0], entropy[1]) = ((number & 63) as u8, (number >> 6) as u8);
         let whom = PlayerId(NanoId::from_entropy(&entropy));
         let block = BlockPlayer { by: ann.parse().unwrap(), whom, blocked: true };

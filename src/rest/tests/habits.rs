@@ -1,4 +1,4 @@
-//! Requests as clients, proxies and people send them, whatever the document says.
+//! Tests of requests as real clients, proxies and people send them, beyond what the API document specifies.
 
 use std::io::Write;
 
@@ -55,7 +55,7 @@ async fn a_body_is_read_in_whichever_encoding_it_comes() {
         (form_type, format!("\u{feff}{}", form("e+%E6%B8%B8")).into_bytes(), "e 游"),
         ("application/x-www-form-urlencoded;charset=iso-8859-1", form("f+%E9").into_bytes(), "f é"),
         (form_type, utf_16(&form("g+%E6%B8%B8")), "g 游"),
-        // Half of an emoji, as a name has that was cut to a length.
+        // Half of a surrogate pair, as in a truncated name.
         (json_type, json("h\\ud83d").into_bytes(), "h\u{fffd}"),
     ] {
         let answer = node.put(&[("content-type", kind)], body).await;
@@ -106,7 +106,7 @@ async fn a_compressed_body_is_unpacked_within_the_limit() {
     put("br", json("e", 0).into()).await.is(400, "请求体不是有效的 br 数据", "MALFORMED_BODY");
     put("gzip", gzip(json("e", 1_000_000))).await.is(413, "请求体过大", "PAYLOAD_TOO_LARGE");
     assert_eq!(put("zstd", json("e", 0).into()).await.status, 415);
-    assert_eq!(node.name(&id).await, "d", "nothing of it was done");
+    assert_eq!(node.name(&id).await, "d", "the rejected requests had no effect");
 }
 
 #[tokio::test]
@@ -119,7 +119,7 @@ async fn a_name_with_a_nul_is_refused() {
     let answer = node.put(&[("content-type", "application/x-www-form-urlencoded")], form).await;
     answer.is(400, refusal.0, refusal.1);
     node.rename(&json!({"playerId": id, "name": "Ann", "more": "\0"})).await;
-    assert_eq!(node.name(&id).await, "Ann", "what nobody keeps does no harm");
+    assert_eq!(node.name(&id).await, "Ann", "NUL in an ignored field is accepted");
 }
 
 #[tokio::test]
@@ -157,7 +157,7 @@ async fn the_root_is_a_page_for_browsers_and_nothing_for_programs() {
     let links = page.text().split("<a href=\"").skip(1).map(|rest| rest.split('"').next().unwrap());
     let links: Vec<_> = links.collect();
     assert!(links.contains(&"api-docs/"), "{links:?}");
-    // The console is put beside these routes by the server: `tests/it/operator.rs` asks for it.
+    // The server adds the console's routes separately; `tests/it/operator.rs` tests them.
     for link in links.into_iter().filter(|link| *link != "console/") {
         assert_eq!(ask(&format!("/{link}"), BROWSER).await.status, StatusCode::OK, "{link}");
     }
@@ -177,7 +177,7 @@ async fn a_key_in_quotes_is_the_bare_one_and_belongs_to_one_request() {
     let first = node.rename_under("\"k-1\"", &id, "Ann").await.json();
     node.rename_under("\"order 17/3\"", &id, "Bob").await;
     assert_eq!(node.rename_under("k-1", &id, "Ann").await.json(), first);
-    assert_eq!(node.name(&id).await, "Bob", "a retry does nothing");
+    assert_eq!(node.name(&id).await, "Bob", "a retry has no effect");
     let refusal = ("Idempotency-Key 已用于另一个请求，请换一个新的", "KEY_REUSED");
     node.rename_under("k-1", &id, "Eve").await.is(422, refusal.0, refusal.1);
     assert_eq!(node.name(&id).await, "Bob");

@@ -1,4 +1,4 @@
-//! Tokens and who may act by them. Guests with tokens stand for all who need one here.
+//! Tests of tokens and authorisation. Guests with tokens represent all players who need one.
 
 use super::*;
 
@@ -6,7 +6,7 @@ const REFRESH: &str = "/api/v1/auth/refresh";
 const LOGOUT: &str = "/api/v1/auth/logout";
 const VERIFY: &str = "/api/v1/auth/verify";
 
-/// A guest who needs a token, and his tokens.
+/// A guest who needs a token, with their tokens.
 struct Holder {
     id: String,
     access: String,
@@ -20,7 +20,7 @@ impl Node {
         node
     }
 
-    /// A node that has just started may not be sure of what it knows.
+    /// Waits until the node's state is fresh, which it may not be right after startup.
     async fn is_sure(&self) {
         while !crate::access::is_sure(&self.app().cluster) {
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -73,7 +73,7 @@ async fn a_guest_gets_tokens_only_where_he_needs_them() {
     assert_eq!(auth["expiresIn"], 15_552_000);
     let id = &made["data"]["playerId"];
     assert_eq!(auth["player"], json!({"id": id, "isRegistered": false}));
-    // A retry gets the very same ones.
+    // A retry returns the same tokens.
     assert_eq!(node.create(Some("key-1")).await.json(), made);
 }
 
@@ -115,7 +115,7 @@ async fn a_token_says_whose_it_is_until_he_logs_out() {
     };
     let done = json!({"success": true, "message": "登出成功"});
     assert_eq!(node.send(request()).await.json(), done);
-    assert_eq!(node.send(request()).await.json(), done, "a retry is answered like the first");
+    assert_eq!(node.send(request()).await.json(), done, "a retry gets the same response");
     let invalid = "访问令牌无效或已过期";
     node.verify(&ann.access).await.is(401, invalid, "TOKEN_INVALID");
     node.with_token(Method::POST, LOGOUT, &ann.access).await.is(401, invalid, "TOKEN_INVALID");
@@ -133,10 +133,10 @@ async fn a_refresh_token_is_exchanged_and_its_copy_ends_the_login() {
     let text = |answer: &Value, name: &str| answer["data"][name].as_str().unwrap().to_owned();
     let (access, refresh) = (text(&first, "accessToken"), text(&first, "refreshToken"));
     assert_ne!(refresh, ann.refresh);
-    // The answer was lost: the same pair again.
+    // A retry after a lost response returns the same pair.
     assert_eq!(node.refresh(&ann.refresh).await.json(), first);
     assert_eq!(node.verify(&access).await.status, 200);
-    assert_eq!(node.verify(&ann.access).await.status, 200, "nobody gave it up");
+    assert_eq!(node.verify(&ann.access).await.status, 200, "the old access token was not revoked");
 
     let second = node.refresh(&refresh).await.json();
     node.refresh(&ann.refresh).await.is(401, "刷新令牌无效或已过期", "REFRESH_TOKEN_INVALID");
@@ -162,7 +162,7 @@ async fn what_is_no_refresh_token_is_refused_in_the_contracts_words() {
     for bad in [&ann.access, "x", "a.b.c"] {
         node.refresh(bad).await.is(401, "刷新令牌无效或已过期", "REFRESH_TOKEN_INVALID");
     }
-    assert_eq!(node.refresh(&ann.refresh).await.status, 200, "nothing was given up");
+    assert_eq!(node.refresh(&ann.refresh).await.status, 200, "nothing was revoked");
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Bodies of requests that must go on arriving, whoever reads them.
+//! Enforces a minimum transfer rate on request bodies, whichever handler reads them.
 
 use std::io;
 use std::pin::Pin;
@@ -12,12 +12,13 @@ use tokio::time::{Instant, Sleep, sleep_until};
 
 use crate::net::Connection;
 
-/// Time for a body to arrive: a little more than a route gives it that has its own answer for late ones.
+/// Base timeout for a body. It is slightly longer than the routes' own, so that they can send their own error first.
 const PATIENCE: Duration = Duration::from_secs(35);
-/// What it must bring in each second beyond that, bytes.
+/// Minimum transfer rate. Each time this many bytes arrive, the timeout is extended by one second.
 const BYTES_PER_SECOND: u64 = 8 * 1024;
 
-/// A body whose connection is cut when it is late: what was promised and never came stands before any other request.
+/// A request body that closes its connection on timeout, because the missing bytes would block any further request on
+/// it.
 pub(super) struct Arriving {
     body: Incoming,
     connection: Connection,
@@ -27,7 +28,7 @@ pub(super) struct Arriving {
 }
 
 impl Arriving {
-    /// The body of a request that came over this connection.
+    /// Wraps the body of a request received on this connection.
     pub(super) fn body(body: Incoming, connection: Connection) -> Body {
         if body.is_end_stream() {
             return Body::empty();

@@ -1,4 +1,4 @@
-//! The loop on real sockets.
+//! Tests of the serving loop on real sockets.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::*;
 use crate::health::State;
 use crate::server::testing;
 
-/// Longest wait for anything here.
+/// Timeout for every wait in these tests.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 async fn listener() -> (TcpListener, SocketAddr) {
@@ -19,7 +19,7 @@ async fn listener() -> (TcpListener, SocketAddr) {
     (listener, address)
 }
 
-/// Asks once and reads until the server closes.
+/// Sends one request and reads until the server closes the connection.
 async fn ask(address: SocketAddr, path: &str) -> String {
     let mut stream = TcpStream::connect(address).await.unwrap();
     let request = format!("GET {path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
@@ -81,7 +81,7 @@ async fn stopping_closes_connections_that_say_nothing() {
         async move { run(listener, app, stop.cancelled()).await }
     });
     let mut idle = TcpStream::connect(address).await.unwrap();
-    // Its place is taken once another connection is answered.
+    // Once a later connection has been served, the idle one has been accepted.
     ask(address, "/health").await;
     stop.cancel();
     timeout(DEADLINE, serving).await.unwrap().unwrap();
@@ -107,10 +107,10 @@ async fn a_connection_above_the_bound_is_closed_at_once() {
     serving.abort();
 }
 
-/// What a client hears who sends these pieces, 10 s apart, and nothing more; and after how many seconds of silence its
-/// connection ends. In simulated time, without sockets.
+/// Sends these pieces 10 s apart and then nothing. Returns what the client received, and the seconds of silence after
+/// which the connection was closed. Uses simulated time and no sockets.
 async fn silent_after(pieces: &[&str], idle: Option<u64>) -> (String, u64) {
-    // As most do, it waits for somebody else before it answers.
+    // Like most handlers, this one waits before it responds.
     let routes = Router::new().fallback(async |body: String| {
         sleep(Duration::from_millis(100)).await;
         body
@@ -131,7 +131,7 @@ async fn silent_after(pieces: &[&str], idle: Option<u64>) -> (String, u64) {
     far.read_to_string(&mut heard).await.unwrap();
     serving.await.unwrap();
     assert_eq!(connections.count(), 0);
-    // Timers end up to a few milliseconds late.
+    // Timers fire up to a few milliseconds late.
     (heard, silent.elapsed().as_secs_f64().round() as u64)
 }
 
@@ -144,16 +144,16 @@ async fn each_silence_of_a_client_has_its_end() {
         (&[][..], None, 0, 75),
         (&[ASKED], None, 1, 75),
         (&[ASKED, ASKED, ASKED], None, 3, 75),
-        // Who has told of itself once is a proxy from then on.
+        // A connection that has once identified itself as a proxy stays one.
         (&[BY_PROXY, ASKED], None, 2, 920),
         (&[ASKED], Some(5), 1, 5),
         (&[BY_PROXY], Some(5), 1, 5),
         (&[ASKED], Some(3_600), 1, 3_600),
-        // A head that never ends has its time from its first byte on.
+        // The timeout for incomplete headers starts at their first byte.
         (&["G"], None, 0, 30),
         (&["GET / HT", "TP/1.1\r\n", "a: b\r\n"], None, 0, 10),
         (&[ASKED, "GET", " "], Some(3_600), 1, 20),
-        // So has a body.
+        // The timeout for a body likewise runs from its start.
         (&[POSTED], None, 0, 35),
         (&[POSTED, "a", "b", "c"], Some(3_600), 0, 5),
         (&[POSTED, "123456789"], None, 1, 75),
