@@ -1,10 +1,11 @@
-//! An event's text, `["name", payload, {"requestId"}]`, taken apart within bounds.
+//! Parses an event's text, `["name", payload, {"requestId"}]`, with bounded memory.
 //!
-//! Events whose payload is a strict object are small or refused unread. A team is not: it may carry
-//! whatever its client keeps beside it, which is dropped without a word (contract 5.1), up to the
-//! limit of a message (10.1). So its keys are picked while it is read, and only what is kept costs
-//! memory. Of what is kept, nesting deeper than 128 is refused by the decoder. A studio's rules may know more keys, so the
-//! team alone is also read as it was sent, if it is small enough.
+//! Most events must be small and are otherwise rejected without being parsed. A team is the exception: clients may send
+//! arbitrary extra data with it, up to the message size limit (contract 10.1), and that data is silently dropped (5.1).
+//! Its keys are therefore filtered during parsing, so only the retained values use memory. The decoder rejects retained
+//! values nested deeper than 128 levels.
+//!
+//! Scripted rules may use additional keys, so the team itself is also parsed unfiltered if it is small enough.
 
 use std::cell::Cell;
 use std::fmt;
@@ -19,37 +20,37 @@ use crate::battle::team;
 use crate::events::Event;
 use crate::text;
 
-/// Bytes of one event with all its arguments, or of what is kept of a team; a larger one is refused.
+/// Maximum size of an event with all its arguments, or of the retained part of a team, in bytes.
 pub(crate) const EVENT_BYTES_MAX: usize = 64 * 1024;
-/// What each kept value costs beside its text.
+/// Overhead charged for each retained value, in addition to its text.
 pub(super) const VALUE_BYTES: usize = 32;
 const REQUEST_ID: &str = "requestId";
 
-/// The arguments of an event.
+/// The parsed arguments of an event.
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Arguments {
-    /// The payload, if it has one.
+    /// The payload, if any.
     pub(crate) payload: Option<Json>,
-    /// The team of `joinMatchmaking` with all its keys; `None` if it is too large or too deep with them.
+    /// The unfiltered team of `joinMatchmaking`. `None` if it is too large or too deeply nested.
     pub(crate) whole_team: Option<Json>,
-    /// The client's own id of this request (contract 3.3, *New in our server*).
+    /// The client's request id (contract 3.3, *New in our server*).
     pub(crate) key: Option<ClientKey>,
 }
 
-/// Why arguments can't be taken apart.
+/// Error returned when an event's arguments cannot be parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum BadArguments {
-    /// No JSON, or nested too deeply.
+    /// The text is not valid JSON or is nested too deeply.
     NotJson,
-    /// Larger than any valid payload.
+    /// The text is larger than any valid payload.
     TooLarge,
-    /// A `requestId` that is no 1 to 64 characters of `A-Za-z0-9_-`.
+    /// `requestId` is not 1 to 64 characters from `A-Za-z0-9_-`.
     BadRequestId,
-    /// A text with a NUL, which not every database can keep.
+    /// A string contains a NUL character, which some databases cannot store.
     NotLasting,
 }
 
-/// Takes an event's text apart. What stands behind payload and options is ignored.
+/// Parses an event's text. Arguments after the payload and the options are ignored.
 pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArguments> {
     let all = match event {
         Event::JoinMatchmaking => picked(&text::mended(text))?,
@@ -73,7 +74,7 @@ pub(super) fn arguments(event: Event, text: &str) -> Result<Arguments, BadArgume
     Ok(Arguments { payload, whole_team, key })
 }
 
-/// What stands under `team`, or the whole payload if nothing does.
+/// Returns the unfiltered value of `team`, or the whole payload if it has no such key.
 fn whole_team(text: &str) -> Option<Json> {
     #[derive(Default, Deserialize)]
     struct Keys<'a> {
@@ -82,7 +83,7 @@ fn whole_team(text: &str) -> Option<Json> {
         #[serde(default, borrow, deserialize_with = "present")]
         team: Option<&'a RawValue>,
     }
-    /// Takes `null` for a value, too.
+    /// Deserialises `null` as a present value instead of `None`.
     fn present<'de, D: Deserializer<'de>>(value: D) -> Result<Option<&'de RawValue>, D::Error> {
         <&RawValue>::deserialize(value).map(Some)
     }
@@ -90,7 +91,7 @@ fn whole_team(text: &str) -> Option<Json> {
         let is_object = value.get().starts_with('{');
         if is_object { serde_json::from_str(value.get()).ok() } else { Some(Keys::default()) }
     }
-    // `picked` has bounded the number of arguments.
+    // `picked` has already bounded the number of arguments.
     let all: Vec<&RawValue> = serde_json::from_str(text).ok()?;
     let Some(&payload) = all.get(1) else { return Some(Json::Null) };
     let schema = keys(payload)?.schema.unwrap_or(payload);
@@ -98,7 +99,7 @@ fn whole_team(text: &str) -> Option<Json> {
     (team.len() <= EVENT_BYTES_MAX).then(|| serde_json::from_str(team).ok())?
 }
 
-/// All arguments, without the keys that no team has.
+/// Parses all arguments, dropping the keys that are not part of a team.
 fn picked(text: &str) -> Result<Vec<Json>, BadArguments> {
     let left = Cell::new(Some(EVENT_BYTES_MAX));
     let mut json = serde_json::Deserializer::from_str(text);
@@ -110,7 +111,7 @@ fn picked(text: &str) -> Result<Vec<Json>, BadArguments> {
     }
 }
 
-/// Reads a value and keeps what a team may have, as long as its budget lasts.
+/// Deserialiser that retains only team keys, and fails once its byte budget is used up.
 #[derive(Clone, Copy)]
 struct Pick<'a>(&'a Cell<Option<usize>>);
 
@@ -195,7 +196,7 @@ mod tests {
 
     use super::*;
 
-    /// Takes apart what a client sends with these arguments, given as JSON texts.
+    /// Parses an event with the given arguments, each a JSON string.
     fn taken(event: Event, rest: &[&str]) -> Result<Arguments, BadArguments> {
         let name = format!("{:?}", event.name());
         let all: Vec<&str> = std::iter::once(name.as_str()).chain(rest.iter().copied()).collect();

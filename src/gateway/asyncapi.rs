@@ -1,8 +1,8 @@
-//! The `AsyncAPI` document: what clients and server say to each other over Socket.IO, for readers and tools.
+//! Generates the `AsyncAPI` document, which describes the Socket.IO events in both directions.
 //!
-//! Names come from [`crate::events`], and every event must have its line here, or this does not compile.
-//! What the server sends is described by the types that it serializes; `tests/it/docs.rs` holds everything
-//! that is said in whole battles against it.
+//! Event names come from [`crate::events`], and exhaustive matches require every event to be documented. The schemas of
+//! server messages are derived from the serialised types. `tests/it/docs.rs` validates all messages of complete battles
+//! against the document.
 
 mod parties;
 mod texts;
@@ -20,18 +20,18 @@ use crate::sockets::wire::{
     RateLimitWarning, ReconnectTest, RoomClosed, ServerState, Status, TimerSnapshot,
 };
 
-/// What is said of an event.
+/// Documentation of a client event.
 struct Spoken {
     about: About,
     /// Schema of the first argument.
     payload: Option<Value>,
-    /// Schema of an acknowledgement's `data`; `None`: never acknowledged.
+    /// Schema of the ack's `data`, or `None` if the event is never acked.
     data: Option<Value>,
-    /// Codes of refusals beside the event's own.
+    /// Error codes in addition to the event's default one.
     codes: &'static [&'static str],
 }
 
-/// What it is for in one sentence, and what else whoever uses it has to know.
+/// An event's one-sentence summary and its description.
 type About = (&'static str, &'static str);
 
 fn spoken(event: Event) -> Spoken {
@@ -54,7 +54,7 @@ fn spoken(event: Event) -> Spoken {
             Some(json!({
                 "type": "object",
                 "properties": {
-                    "playerId": {"type": "string", "description": "Whose clocks; missing: the caller's."},
+                    "playerId": {"type": "string", "description": "The player whose clocks to return. Defaults to the caller."},
                 },
             })),
             Some(json!({"oneOf": [of::<TimerState>(), {"type": "null"}]})),
@@ -71,9 +71,9 @@ fn spoken(event: Event) -> Spoken {
                 "type": "object",
                 "required": ["source", "expectedDuration", "ownerId"],
                 "properties": {
-                    "source": {"type": "string", "minLength": 1, "description": "The pet or skill that is shown."},
+                    "source": {"type": "string", "minLength": 1, "description": "The pet or skill that is animated."},
                     "expectedDuration": {
-                        "type": "number", "exclusiveMinimum": 0, "description": "Milliseconds it will take.",
+                        "type": "number", "exclusiveMinimum": 0, "description": "Expected duration in milliseconds.",
                     },
                     "ownerId": of::<NanoIdText>(),
                 },
@@ -86,8 +86,8 @@ fn spoken(event: Event) -> Spoken {
                 "type": "object",
                 "required": ["animationId"],
                 "properties": {
-                    "animationId": {"type": "string", "description": "As the beginning was answered."},
-                    "actualDuration": {"type": "number", "description": "Milliseconds it took; not used."},
+                    "animationId": {"type": "string", "description": "The id returned by `startAnimation`."},
+                    "actualDuration": {"type": "number", "description": "Actual duration in milliseconds. Not used."},
                 },
             })),
             None,
@@ -98,7 +98,7 @@ fn spoken(event: Event) -> Spoken {
     Spoken { about: texts::of_event(event), payload, data, codes }
 }
 
-/// What the server sends unasked: the schema of the one argument, if there is one.
+/// Returns the schema of a pushed event's argument, if it has one.
 fn told(push: Push) -> Option<Value> {
     match push {
         Push::Ping => None,
@@ -117,7 +117,7 @@ fn told(push: Push) -> Option<Value> {
     }
 }
 
-/// The whole document.
+/// Builds the document.
 pub(crate) fn document() -> Value {
     let mut parts = Parts::default();
     for event in Event::ALL {
@@ -139,8 +139,8 @@ pub(crate) fn document() -> Value {
         "required": ["playerId"],
         "properties": {
             "playerId": of::<NanoIdText>(),
-            "sessionId": {"type": "string", "maxLength": 64, "description": "Names this tab or app. Connecting with the same one again resumes a battle."},
-            "token": {"type": "string", "description": "The access token, for clients that can't send it in `auth`."},
+            "sessionId": {"type": "string", "maxLength": 64, "description": "Identifies this tab or app. Reconnecting with the same id resumes a battle."},
+            "token": {"type": "string", "description": "The access token, for clients that cannot send it in `auth`."},
         },
     });
     json!({
@@ -160,7 +160,7 @@ pub(crate) fn document() -> Value {
             },
             "acknowledgements": {
                 "address": null,
-                "description": "What the callback of an event gets.",
+                "description": "Acknowledgements, which are passed to an event's callback.",
                 "messages": parts.acks,
             },
         },
@@ -185,10 +185,10 @@ impl Parts {
         let codes: Vec<_> =
             std::iter::once(event.error_code()).chain(codes.iter().copied()).collect();
         let error = error(&codes);
-        let summary = format!("The answer to `{name}`, or why there is none.");
+        let summary = format!("The result of `{name}`, or an error.");
         let mut success = success(Some(&data));
         if event == Event::LeaveSpectateBattle {
-            // Newer clients take nothing else for success.
+            // Newer clients accept only this status as success.
             success["properties"]["status"]["const"] = json!("LEFT_SPECTATE");
         }
         let ack = message(name, &summary, Some(json!({"oneOf": [success, error]})));
@@ -201,12 +201,12 @@ impl Parts {
         }
     }
 
-    /// Clients say this.
+    /// Adds an event that clients send.
     fn heard(&mut self, name: &str, about: About, payload: Option<Value>) {
         self.add("receive", name, about, payload);
     }
 
-    /// The server says this.
+    /// Adds an event that the server sends.
     fn said(&mut self, name: &str, about: About, payload: Option<Value>) {
         self.add("send", name, about, payload);
     }
@@ -252,8 +252,8 @@ fn error(codes: &[&str]) -> Value {
         "required": ["status", "code", "details"],
         "properties": {
             "status": {"const": "ERROR"},
-            "code": {"enum": codes, "description": "What failed."},
-            "details": {"type": "string", "description": "Why it failed."},
+            "code": {"enum": codes, "description": "The error code."},
+            "details": {"type": "string", "description": "The cause of the error."},
         },
     })
 }
@@ -298,7 +298,7 @@ fn schemas() -> Value {
     schemas.insert(SelectionForm::name().into(), schema::selection());
     schemas.insert("BattleMessage".into(), schema::battle_message());
     let delta =
-        "A difference as jsondiffpatch writes it; where nothing was known before, all is new.";
+        "A state difference in jsondiffpatch format. If there is no previous state, it contains the whole state.";
     schemas.insert("StateDelta".into(), json!({"type": "object", "description": delta}));
     schemas.into()
 }

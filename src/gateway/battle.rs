@@ -1,12 +1,12 @@
-//! Events about the battle a session is in (contract 3.5.4-3.5.9).
+//! Handlers for events about the session's battle (contract 3.5.4-3.5.9).
 //!
-//! Questions are answered by the replica on its worker, in their place among the battle's messages.
-//! Inputs are checked there first, then proposed, and answered with what they came to once this
-//! node's replica has consumed them: legal when checked and illegal when applied is said honestly.
+//! Queries are served by the replica on its worker, in order with the battle's messages. Inputs are first validated
+//! there, then proposed, and acked with their actual result once this node's replica has applied them. An input that
+//! was legal when validated but is illegal when applied is therefore reported as an error.
 //!
-//! Newer clients leave their battle when they are refused its state, and when they are told of any event that there is no
-//! battle. So while a battle lives, its replica is waited for; and what a page asks or chooses too late has an answer that
-//! it can live with.
+//! Newer clients leave their battle if `getState` fails, or if any event reports that there is no battle. So while a
+//! battle is live, handlers wait for its replica, and queries or choices that arrive too late get an ack that the
+//! client tolerates.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,14 +41,14 @@ struct StartAnimation {
     owner_id: String,
 }
 
-/// Pause between two looks for the replica of a battle that lives.
+/// Polling interval while waiting for the replica of a live battle.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
-/// How long a question waits for a battle that is being replayed. The player's clock is paused meanwhile.
+/// Timeout for a query while its battle is being replayed. The player's clock is paused during the replay.
 const REPLAY_TIMEOUT: Duration = Duration::from_secs(120);
 
 impl Asked {
-    /// Waits for a replica's answer. If that used up the time to commit, as a replay can, the time starts again.
+    /// Awaits a replica's reply. If the wait used up the commit deadline, as a replay can, the deadline is reset.
     async fn after<T>(&mut self, answer: impl Future<Output = T>) -> T {
         let had_time = Instant::now() < self.deadline;
         let answer = answer.await;
@@ -59,10 +59,10 @@ impl Asked {
     }
 }
 
-/// A battle's worker did not come to it in time, or has no replica of it yet.
+/// Error returned when the battle's worker did not run a query in time, or has no replica yet.
 struct Busy;
 
-/// A question on its way to a replica. It comes back if there is none, or if too many wait for the worker.
+/// A query for a replica. It is returned to the caller if there is no replica or the worker's queue is full.
 struct Question<Ask, Answer> {
     ask: Option<Ask>,
     reply: Option<oneshot::Sender<Result<Answer, Ask>>>,
@@ -76,7 +76,7 @@ impl<Ask, Answer> Question<Ask, Answer> {
         if replica.is_some()
             && let (Some(ask), Some(reply)) = (self.ask.take(), self.reply.take())
         {
-            // The asker may have gone.
+            // The caller may have stopped waiting.
             let _ = reply.send(Ok(ask(replica)));
         }
     }
@@ -91,8 +91,8 @@ impl<Ask, Answer> Drop for Question<Ask, Answer> {
 }
 
 impl Gateway {
-    /// The room of this socket's session, live before ended, newest first. One that ended because
-    /// somebody left is no battle any more (contract 3.8); others can be looked at for a while.
+    /// Returns the room and seat of the socket's session, preferring live rooms, then newer ones. A room that ended
+    /// because a player left is ignored (contract 3.8); other ended rooms stay readable for a while.
     fn room_of(&self, socket: &LocalSocket) -> Option<(RoomId, Seat)> {
         let found = self.cluster.read(|machine, _| {
             let (id, seat) = machine.seat_of(&socket.session)?;
@@ -141,7 +141,7 @@ impl Gateway {
         let resolved = self.look(room, soon(), move |replica| {
             let replica = replica?;
             let awaited = replica.progress().pending.contains(&seat);
-            // A choice that replaces a stored one is a luxury.
+            // Replacing an earlier choice is an optional input, which the replica may decline.
             Some(match awaited || replica.admits_optional(seat) {
                 true => replica.battle().resolve(seat, selection),
                 false => Err(Verdict::NotLegal),
@@ -157,7 +157,7 @@ impl Gateway {
         }
     }
 
-    /// Whether a battle is played by rules that a studio brought: then only they know what a choice looks like.
+    /// Returns whether the battle uses scripted rules, in which case only the rules define the format of a choice.
     fn has_own_rules(&self, room: RoomId) -> bool {
         let has =
             |machine: &Machine| machine.room(room).is_some_and(|it| it.setup.pack.is_stored());
@@ -185,7 +185,7 @@ impl Gateway {
         }
     }
 
-    /// Both names do the same, without an answer; what can't be an animation's end is ignored.
+    /// Handles `endAnimation` and `reportAnimationEnd`. Neither is acked, and invalid payloads are ignored.
     pub(super) async fn end_animation(&self, asked: Asked) {
         let id = asked.payload().get("animationId").and_then(Json::as_str);
         let id = id.and_then(|id| id.parse().ok());
@@ -202,7 +202,7 @@ impl Gateway {
         }
     }
 
-    /// Proposes an input; its answer comes from this node's replica.
+    /// Proposes an input. It is acked with the result from this node's replica.
     async fn input(&self, asked: Asked, room: RoomId, input: Input) {
         let command = AppendInput { session: asked.socket.session.clone(), room, input };
         let host = self.host.clone();
@@ -216,7 +216,7 @@ impl Gateway {
                 }),
             ),
             Ok(other) => {
-                seldom!(error, ""; ?other, "a reply of another command's type");
+                seldom!(error, ""; ?other, "unexpected reply type for the command");
                 responder.error("INTERNAL_ERROR");
             }
             Err(Failure::Unavailable) => unavailable(responder),
@@ -228,9 +228,9 @@ impl Gateway {
         self.commit(Command::AppendInput(command), asked, answer).await;
     }
 
-    /// Asks a replica on its worker, in its place among the battle's messages; nobody, if the battle is over and there is
-    /// none. While the battle lives there will be one here in a moment: then it is asked again, until this time. A replay of
-    /// the battle extends the time.
+    /// Runs `ask` on the battle's worker, in order with the battle's messages. It receives `None` if the battle is over
+    /// and has no replica. If a live battle has no replica here yet, retries until the deadline `until`, which is
+    /// extended while the battle is being replayed.
     async fn look<T: Send + 'static>(
         &self,
         room: RoomId,
@@ -255,7 +255,7 @@ impl Gateway {
             match replied {
                 Ok(Ok(Ok(answer))) => return Ok(answer),
                 Ok(Ok(Err(back))) => ask = back,
-                // What the worker has, it does when it comes.
+                // A query that is already queued still runs when the worker reaches it.
                 Ok(Err(_)) | Err(_) => return Err(Busy),
             }
             let lives = |machine: &Machine| machine.room(room).is_some_and(|room| room.is_live());
@@ -269,16 +269,17 @@ impl Gateway {
         }
     }
 
-    /// Hands a question to the replica, which answers it in its place among the battle's messages.
+    /// Passes a query to the replica, which acks it in order with the battle's messages.
     pub(super) async fn ask_battle(&self, asked: Asked) {
         let player = asked.payload().get("playerId").and_then(Json::as_str).map(str::to_owned);
         let Asked { socket, responder, deadline, answered, .. } = asked;
         let Some((room, seat)) = self.room_of(&socket) else {
             return match responder.event() {
-                // He may watch one.
+                // The session may be spectating a battle.
                 Event::GetState => {
                     self.galleries.state(socket, responder);
-                    // One at a time: what waits for the galleries is bounded by the sockets, and answers keep their order.
+                    // Wait for the ack. This bounds the spectator replicas' queue by the number of sockets, and keeps
+                    // acks in order.
                     let _ = answered.await;
                 }
                 _ => answer_without_battle(responder),
@@ -311,13 +312,13 @@ impl Gateway {
                 _ => responder.error("INTERNAL_ERROR"),
             }
         };
-        // Until then nothing else of this socket is looked at, so answers keep the order of questions. One that nobody
-        // answers says itself that the battle is busy.
+        // The socket's next event waits for this, so acks stay in order. If the query never runs, dropping its
+        // responder reports the battle as busy.
         let _ = self.look(room, deadline.max(soon()), ask).await;
     }
 }
 
-/// The answer of a request's first time, to a retry of it.
+/// Acks a retried request with the reply to its first attempt.
 pub(super) fn answer_retry(host: &BattleHost, responder: Responder, reply: &Reply) {
     match (responder.event(), reply) {
         (Event::JoinMatchmaking, Reply::Queued(_)) => responder.success(Status::QUEUED),
@@ -325,7 +326,7 @@ pub(super) fn answer_retry(host: &BattleHost, responder: Responder, reply: &Repl
         (_, Reply::Numbered(Numbered { room, number })) => {
             let answer = move |result: Option<&InputResult>| match (result, responder.event()) {
                 (Some(result), _) => answer_input(responder, result),
-                // The room is gone since; what was proposed had been found legal.
+                // The room has since been removed. The input was validated before it was proposed.
                 (None, Event::SubmitPlayerSelection) => responder.success(Status::ACTION_ACCEPTED),
                 (None, Event::Ready) => responder.success(Status::READY),
                 (None, Event::StartAnimation) => responder.success(NO_ANIMATION),
@@ -337,12 +338,12 @@ pub(super) fn answer_retry(host: &BattleHost, responder: Responder, reply: &Repl
     }
 }
 
-/// What contract 3.5 says to a session in no room.
+/// Sends the ack that contract 3.5 specifies for a session without a room.
 fn answer_without_battle(responder: Responder) {
     match responder.event() {
         Event::IsTimerEnabled => responder.success(false),
         Event::GetPlayerTimerState => responder.success(None::<TimerState>),
-        // A page may come to a message that asks for a choice long after it was sent.
+        // A client may process a prompt for a choice long after it was sent.
         Event::GetAvailableSelection | Event::GetAllPlayerTimerStates => {
             responder.success([(); 0]);
         }
@@ -359,7 +360,7 @@ fn answer_input(responder: Responder, result: &InputResult) {
         (_, InputResult::Choice(verdict)) => responder.error(verdict_details(*verdict)),
         (_, InputResult::Animation(AnimationStart::Started { id })) => responder.success(id),
         (_, InputResult::Animation(AnimationStart::Disabled)) => responder.success(NO_ANIMATION),
-        // A client key that belonged to another kind of input.
+        // The request id was used for a different kind of input.
         (_, InputResult::Ready | InputResult::Done) => responder.error("INVALID_REQUEST_ID"),
     }
 }
@@ -374,10 +375,11 @@ fn verdict_details(verdict: Verdict) -> &'static str {
     }
 }
 
-/// What a choice is told for which there is no battle any more: the page may still have the end to show.
+/// Error for a choice that arrives after its battle has ended. It is not `BATTLE_NOT_FOUND`, because the client may
+/// still have to show the ending.
 const TOO_LATE: &str = "INVALID_SELECTION";
 
-/// The battle is over.
+/// Rejects an event because the battle is over.
 fn too_late(responder: Responder) {
     match responder.event() {
         Event::SubmitPlayerSelection => responder.error(TOO_LATE),
@@ -390,7 +392,7 @@ fn unavailable(responder: Responder) {
     responder.refuse(refusal);
 }
 
-/// Until when a battle's worker is waited for before its player is told to try again.
+/// Returns the deadline for waiting on a battle's worker, after which the player is asked to retry.
 fn soon() -> Instant {
     Instant::now() + ANSWER_TIMEOUT
 }
@@ -399,18 +401,19 @@ fn wall_time() -> WallTime {
     WallTime(crate::system::random::wall_ms())
 }
 
-/// All three fields must be there, and neither empty nor zero (contract 3.5.9).
+/// Parses the payload of `startAnimation`. All three fields are required and must not be empty or zero (contract
+/// 3.5.9).
 pub(super) fn animation(payload: &Json) -> Option<(Arc<str>, u32, PlayerId)> {
-    // A list of the three values would be read, too.
+    // Without this check, serde would also accept an array of the three values.
     let payload = payload.as_object()?;
     let StartAnimation { source, expected_duration, owner_id } =
         StartAnimation::deserialize(payload).ok()?;
     let fits = !source.is_empty() && source.len() <= ANIMATION_TEXT_MAX && expected_duration > 0.0;
-    // A float that is too large becomes the largest integer, which the engine cuts to its limit.
+    // An oversized float saturates to `u32::MAX`, which the engine clamps to its limit.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "saturates, and is positive"
+        reason = "the cast saturates, and the value is positive"
     )]
     let expected_ms = expected_duration.ceil() as u32;
     fits.then_some((source.into(), expected_ms, owner_id.parse().ok()?))

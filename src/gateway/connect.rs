@@ -1,7 +1,7 @@
-//! From handshake to goodbye: who may connect, and one task per socket that lives as long as it.
+//! The lifecycle of a socket, from handshake to closing its session. Each socket has one task.
 //!
-//! All handlers are attached before the connection is confirmed, since clients send their first
-//! question in the same instant. What comes before the session is committed waits in the inbox.
+//! All handlers are attached before the connection is confirmed, because clients send their first event immediately.
+//! Events that arrive before the session is committed wait in the inbox.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -29,14 +29,14 @@ use crate::sockets::sessions::Arrival;
 use crate::sockets::socket::{LocalSocket, Pulse, Responder, Visitor};
 use crate::sockets::wire::{Envelope, HandshakeAuth, HandshakeError, RateLimitWarning, Refusal};
 
-/// How long a proposal that decides about a session is tried again before the socket is cut.
+/// How long `OpenSession` is retried before the socket is disconnected.
 const OPEN_PATIENCE: Duration = Duration::from_secs(15);
-/// A handshake costs an address as much as so many events: two entries of the log follow from it.
+/// Rate limit cost of a handshake for its IP address, in events. A handshake causes two Raft log entries.
 const HANDSHAKE_TOKENS: f64 = 5.0;
-/// Pause between two tries.
+/// Delay between retries.
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// A socket between its admission and its confirmation.
+/// A socket that has been admitted but whose connection is not yet confirmed.
 struct Admitted {
     account: Player,
     visitor: Visitor,
@@ -47,19 +47,19 @@ struct Admitted {
     place: OwnedSemaphorePermit,
 }
 
-/// A socket whose session is decided.
+/// A socket whose attempt to open its session has finished.
 struct Guest {
     socket: Arc<LocalSocket>,
     account: Box<Player>,
     inbox: Inbox,
     closed: CancellationToken,
     place: OwnedSemaphorePermit,
-    /// Whether the session is open, so that events are served.
+    /// Whether the session is open, so that events are handled.
     serves: bool,
 }
 
 impl Guest {
-    /// The next event to be served; `None` once the connection is gone.
+    /// Returns the next event to handle, or `None` once the connection is closed.
     async fn next(&mut self) -> Option<Inbound> {
         if !self.serves {
             return None;
@@ -72,17 +72,17 @@ impl Guest {
     }
 }
 
-/// Handed from the middleware to the connect handler through the socket's extensions.
+/// Passes the admitted socket from the middleware to the connect handler, through the socket's extensions.
 #[derive(Clone)]
 struct Handover(Arc<Mutex<Option<Admitted>>>);
 
-/// Serves the default namespace.
+/// Registers the handlers of the default namespace.
 pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
     let admit = {
         let gateway = gateway.clone();
         move |socket: SocketRef, TryData(auth): TryData<HandshakeAuth>| {
             let gateway = gateway.clone();
-            // What is no object says nothing, like what is missing.
+            // An `auth` value that is not an object is treated as missing.
             async move {
                 let admitted = gateway.admit(&socket, auth.unwrap_or_default()).await;
                 admitted.inspect_err(|why| gateway.counters.turned_away(*why))
@@ -101,7 +101,7 @@ pub(crate) fn serve(gateway: &Arc<Gateway>, io: &SocketIo) {
 }
 
 impl Gateway {
-    /// Lets a client in, or not; attaches all handlers.
+    /// Admits or rejects a client. On success, attaches all event handlers.
     async fn admit(&self, socket: &SocketRef, auth: HandshakeAuth) -> Result<(), HandshakeError> {
         if !Knocks::are_few(socket) {
             self.cutter.cut(socket, Cut::Flood);
@@ -145,7 +145,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// The life of one socket. Most of it is waiting: whatever else it does has its memory only meanwhile.
+    /// The task of one socket. It is idle most of the time, so the other futures are boxed to keep it small.
     async fn accompany(self: Arc<Self>, io: SocketRef) {
         let Some(mut guest) = Box::pin(self.receive(io)).await else { return };
         while let Some(inbound) = guest.next().await {
@@ -155,7 +155,7 @@ impl Gateway {
         Box::pin(self.take_leave(guest)).await;
     }
 
-    /// From the connection to the open session.
+    /// Registers a confirmed connection and opens its session.
     async fn receive(&self, io: SocketRef) -> Option<Guest> {
         let handover = io.extensions.remove::<Handover>();
         let admitted = handover.and_then(|handover| handover.0.lock().take())?;
@@ -181,11 +181,11 @@ impl Gateway {
         Some(Guest { socket, account: Box::new(account), inbox, closed, place, serves: opened })
     }
 
-    /// What follows when the connection is gone.
+    /// Cleans up after the connection has closed.
     async fn take_leave(&self, guest: Guest) {
         let Guest { socket, account, place, .. } = guest;
         self.sessions.disconnected(&socket);
-        // No longer than a newcomer may take to be decided.
+        // Wait for a newer socket of the same session, at most as long as opening its session can take.
         let _ =
             tokio::time::timeout(OPEN_PATIENCE, self.sessions.newcomer_decided(&socket.session))
                 .await;
@@ -196,7 +196,7 @@ impl Gateway {
         drop(place);
     }
 
-    /// Commits the session; an unknown outcome is tried again, which is harmless.
+    /// Commits `OpenSession`. It is idempotent, so it is retried if the outcome is unknown.
     async fn open_session(&self, socket: &LocalSocket, account: &Player) -> bool {
         let open = OpenSession {
             session: socket.session.clone(),
@@ -209,17 +209,17 @@ impl Gateway {
         let tries = tokio::time::timeout(OPEN_PATIENCE, async {
             loop {
                 match self.commit_seen(command.clone()).await {
-                    // It may be over again, unseen where the effect feed had a gap.
+                    // The session may already be closed again, unnoticed because of a gap in the effect feed.
                     Ok(()) => return self.has_session(socket),
-                    // This process was counted out and is coming back under its next incarnation, which may
-                    // not be known yet.
+                    // This process was marked dead and is rejoining under its next incarnation, which may not be known
+                    // yet.
                     Err(ProposeError::Rejected(
                         Rejection::StaleIncarnation | Rejection::NodeUnknown,
                     )) => {
                         tokio::time::sleep(RETRY_PAUSE).await;
                     }
                     Err(ProposeError::Rejected(rejection)) => {
-                        debug!(session = %socket.session, %rejection, "a session was refused");
+                        debug!(session = %socket.session, %rejection, "OpenSession was rejected");
                         return false;
                     }
                     Err(ProposeError::Stopped) => return false,
@@ -234,8 +234,8 @@ impl Gateway {
         self.cluster.read(|machine, _| machine.session(&socket.session).is_some()).value
     }
 
-    /// The log gives a session to its next newest socket, but for those that it does not know: they are many,
-    /// or came below behaviour level 3. Then the newest one here is opened again before the goodbye.
+    /// Hands the session to this node's newest remaining socket before closing it. The state machine normally does that
+    /// itself, but it does not track older sockets if there are many or if they connected below feature level 3.
     async fn pass_on(&self, socket: &LocalSocket, account: &Player) {
         let is_last = self.cluster.read(|machine, _| {
             let session = machine.session(&socket.session);
@@ -249,12 +249,12 @@ impl Gateway {
             if !is_its || !next.is_closed() {
                 return;
             }
-            // Its own goodbye may have come before it was opened again.
+            // That socket's own `CloseSession` may have been committed before it was reopened.
             self.close_session(&next).await;
         }
     }
 
-    /// Commits the goodbye; without it the session would stay open for as long as this process lives.
+    /// Commits `CloseSession`, retrying as needed. Otherwise the session would stay open for the life of this process.
     async fn close_session(&self, socket: &LocalSocket) {
         let command = CloseSession {
             session: socket.session.clone(),
@@ -265,11 +265,11 @@ impl Gateway {
             match self.cluster.propose(command.clone(), None).await {
                 Ok(_)
                 | Err(ProposeError::Stopped)
-                // Lost with the former life of this process: the log has closed it.
+                // The session belonged to this process's previous incarnation and is already closed.
                 | Err(ProposeError::Rejected(Rejection::StaleIncarnation)) => return,
-                // Too many of this node's answers are open: it is no less gone for that.
+                // This node has too many outstanding replies. The session must still be closed.
                 Err(ProposeError::Rejected(rejection)) => {
-                    seldom!(warn, rejection; session = %socket.session, %rejection, "a session's goodbye is tried again");
+                    seldom!(warn, rejection; session = %socket.session, %rejection, "retrying CloseSession");
                     tokio::time::sleep(RETRY_PAUSE).await;
                 }
                 Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
@@ -278,8 +278,8 @@ impl Gateway {
     }
 }
 
-/// Answers, until the session is open, what has waited too long for that. `first` is the event that
-/// waits in front of the inbox.
+/// While the session is opening, rejects events whose deadline passes. `first` holds the event already taken from the
+/// front of the inbox.
 async fn refuse_late(
     socket: &Arc<LocalSocket>,
     inbox: &mut Inbox,
@@ -300,8 +300,8 @@ async fn refuse_late(
     }
 }
 
-/// Attaches one handler for all events. Its body runs in order of arrival; the tasks that the library makes of
-/// it have nothing left to do. Events that nobody knows are counted, and left out.
+/// Attaches one handler for all events. Its body runs synchronously in order of arrival, so the tasks that the library
+/// spawns have nothing left to do. Unknown events count towards the rate limit and are dropped.
 fn subscribe(socket: &SocketRef, inlet: &Arc<Inlet>, cutter: &Cutter, counters: &Arc<Counters>) {
     let door = Arc::new((inlet.clone(), cutter.clone(), counters.clone()));
     socket.on_fallback(move |io: SocketRef, Name(name): Name, raw: Raw, ack: AckSender| {
@@ -333,7 +333,7 @@ fn receive(inlet: &Inlet, cutter: &Cutter, counters: &Counters, io: &SocketRef, 
         Admission::Refused(Inbound { event, ack, .. }) => {
             counters.refused();
             let refusal = Refusal::new(event.error_code(), "RATE_LIMIT_EXCEEDED");
-            // A full outbound queue here means a flood; the next event will cut the socket.
+            // A full outbox here means a flood, and the next event will disconnect the socket.
             let _ = ack.send(&Envelope::<()>::Error(refusal));
         }
         Admission::Flood => end_flood(inlet, cutter, io),
@@ -341,21 +341,21 @@ fn receive(inlet: &Inlet, cutter: &Cutter, counters: &Counters, io: &SocketRef, 
 }
 
 fn warn(io: &SocketRef, warning: RateLimitWarning) {
-    // Who reads nothing goes without it.
+    // A client that is not reading misses the warning.
     let _ = io.emit(Push::RateLimitWarning.name(), &warning);
 }
 
 fn end_flood(inlet: &Inlet, cutter: &Cutter, io: &SocketRef) {
-    // What had been sent before the cut took effect is no second flood.
+    // Events that were sent before the disconnect took effect are not counted as another flood.
     if !inlet.closed.is_cancelled() {
         inlet.closed.cancel();
         cutter.cut(io, Cut::Flood);
     }
 }
 
-/// The form of the existing server: base-36 milliseconds, `_`, 8 characters.
+/// Generates a session id in the Node server's format: milliseconds in base 36, `_`, and 8 characters.
 fn invented_session_id() -> SessionId {
     let id = crate::system::random::nano_id();
     let millis = crate::system::random::base36(crate::system::random::wall_ms());
-    format!("{millis}_{}", &id.as_str()[..8]).parse().expect("short and printable")
+    format!("{millis}_{}", &id.as_str()[..8]).parse().expect("the id is short and printable")
 }

@@ -1,4 +1,4 @@
-//! Private rooms and spectators in the document.
+//! `AsyncAPI` documentation of the private room and spectator events.
 
 use serde_json::{Value, json};
 use serverv2_machine::limits::PARTY_SPECTATORS_MAX;
@@ -20,7 +20,7 @@ const JOIN: &[&str] = &[
     "ROOM_FULL",
 ];
 
-/// What is said of an event about private rooms.
+/// Returns the documentation of a private room or spectator event.
 pub(super) fn spoken(event: Event) -> Spoken {
     let done = |word| Some(status(Status::of(word)));
     let (payload, data, codes): (Option<Value>, Option<Value>, &'static [&'static str]) =
@@ -152,11 +152,11 @@ fn text() -> Value {
 }
 
 fn lock() -> Value {
-    json!({"type": "object", "description": "Compared with what the room requires."})
+    json!({"type": "object", "description": "Compared with the lock that the room requires."})
 }
 
 fn code() -> Value {
-    json!({"type": "string", "minLength": 6, "maxLength": 6, "description": "In small letters, too."})
+    json!({"type": "string", "minLength": 6, "maxLength": 6, "description": "Case-insensitive."})
 }
 
 fn target() -> Value {
@@ -189,66 +189,68 @@ fn config() -> Value {
 fn about(event: Event) -> About {
     match event {
         Event::CreatePrivateRoom => (
-            "Open a private room.",
-            "Its host is whoever opens it. The server plays the battle unless `battleMode` is `p2p`: then the browsers \
-             do. A room that is private has a password. It is closed after a day without a change.",
+            "Create a private room.",
+            "The caller becomes the host. The server runs the battle unless `battleMode` is `p2p`, in which case \
+             the browsers do. A room with `isPrivate` has a password. A room is closed after a day without \
+             changes.",
         ),
         Event::JoinPrivateRoom => (
-            "Come into a private room to play.",
-            "Two may play. A session that is in another room, in the queue or in a battle has to leave that first.",
+            "Join a private room as a player.",
+            "A room has two players. A session that is in another room, in the queue or in a battle must leave it \
+             first.",
         ),
-        Event::JoinPrivateRoomAsSpectator => ("Come into a private room to watch.", SPECTATORS),
+        Event::JoinPrivateRoomAsSpectator => ("Join a private room as a spectator.", SPECTATORS),
         Event::LeavePrivateRoom => (
             "Leave the private room.",
-            "After the host, the player decides who has been there longest. Without one the room is closed.",
+            "If the host leaves, the player who joined first becomes the host. If there is none, the room is closed.",
         ),
         Event::TogglePrivateRoomReady => (
-            "Be ready with a team, or take it back by leaving the team out.",
-            "Of the host it is not asked. Without effect while a battle goes on.",
+            "Get ready with a team, or cancel by omitting the team.",
+            "The host does not need to be ready. Has no effect during a battle.",
         ),
         Event::StartPrivateRoomBattle => (
-            "Let the private battle begin.",
-            "Only the host may, once the other player is ready. `hostTeam` is empty if the host only watches. Everybody \
-             hears of it by `roomUpdate`; there is no `matchSuccess`.",
+            "Start the private room's battle.",
+            "Only the host may start it, once the other player is ready. `hostTeam` is empty if the host is a \
+             spectator. All members are notified by `roomUpdate`; there is no `matchSuccess`.",
         ),
         Event::SendPrivateRoomPeerSignal => (
-            "Send a word from one browser to another.",
-            "For rooms whose browsers play the battle themselves. It arrives as `privateRoomEvent` of the type \
-             `peerSignal`, and nobody looks inside.",
+            "Relay a signal from one browser to another.",
+            "For rooms whose browsers run the battle themselves. The signal is delivered as a `privateRoomEvent` \
+             of type `peerSignal`. The server does not inspect it.",
         ),
-        Event::SwitchToSpectator => ("Watch instead of playing.", "Only while no battle goes on."),
+        Event::SwitchToSpectator => ("Switch from player to spectator.", "Not allowed during a battle."),
         Event::SwitchToPlayer => (
-            "Play instead of watching.",
-            "Only while no battle goes on. The team is checked when one begins.",
+            "Switch from spectator to player.",
+            "Not allowed during a battle. The team is validated when a battle starts.",
         ),
         Event::GetPrivateRoomInfo => (
-            "Read a private room.",
-            "Null for a player who was in it, if it is gone or he has left. A place that asks for many different codes \
-             finds none any more for ten minutes.",
+            "Get the state of a private room.",
+            "Returns null to a former member if the room is closed or they have left it. A client that tries many \
+             different codes finds no rooms for the next ten minutes.",
         ),
         Event::GetCurrentPrivateRoom => (
-            "Read the private room that this session is in.",
-            "Null without one. A new session takes the place that a lost one of the same player had.",
+            "Get the private room that this session is in.",
+            "Returns null if there is none. A new session takes the place of a disconnected session of the same player.",
         ),
         Event::UpdatePrivateRoomRuleSet => (
-            "Play by another rule set.",
-            "Only the host may. The other player has to get ready anew.",
+            "Change the room's rule set.",
+            "Only the host may change it. The other player must get ready again.",
         ),
         Event::UpdatePrivateRoomConfig => (
-            "Change how the room plays.",
-            "Only the host may. If it names a rule set, the other player has to get ready anew.",
+            "Change the room's configuration.",
+            "Only the host may change it. If it includes a rule set, the other player must get ready again.",
         ),
-        Event::TransferPrivateRoomHost => ("Let somebody else decide.", "It may be a spectator."),
-        Event::KickPlayerFromPrivateRoom => ("Send somebody away.", "Player or spectator."),
+        Event::TransferPrivateRoomHost => ("Make another member the host.", "The new host may be a spectator."),
+        Event::KickPlayerFromPrivateRoom => ("Remove a member from the room.", "The member may be a player or a spectator."),
         Event::JoinSpectateBattle => (
-            "Watch a battle.",
-            "First comes a `battleEvent` of the type `BATTLE_START` whose `data` is the whole state, then the battle's \
-             messages. In a private room nothing is hidden from its members. Of any other battle a spectator sees of \
-             each player what the opponent may see.",
+            "Spectate a battle.",
+            "The spectator first receives a `battleEvent` of type `BATTLE_START` whose `data` is the full state, \
+             and then the battle's messages. Members of a private room see everything. In any other battle, a \
+             spectator sees of each player only what the opponent may see.",
         ),
-        _ => ("Watch no longer.", "It succeeds also without a battle."),
+        _ => ("Stop spectating.", "Also succeeds if the session is not spectating."),
     }
 }
 
-const SPECTATORS: &str = "At most 100 may watch. A room with a password takes no spectators.";
-const _: () = assert!(PARTY_SPECTATORS_MAX == 100, "the text above names it");
+const SPECTATORS: &str = "A room has at most 100 spectators. A room with a password does not accept spectators.";
+const _: () = assert!(PARTY_SPECTATORS_MAX == 100, "update the limit in the description above");

@@ -1,4 +1,4 @@
-//! What is read by hand is read as the document says.
+//! Checks that the hand-written parsers accept exactly what the document's schemas allow.
 
 use jsonschema::Validator;
 use proptest::prelude::*;
@@ -16,10 +16,10 @@ fn described(event: &str) -> Validator {
     let document = document();
     let payload = &document["channels"]["events"]["messages"][event]["payload"];
     let schema = json!({"components": document["components"], "allOf": [payload]});
-    Validator::new(&schema).expect("a schema")
+    Validator::new(&schema).expect("the schema is valid")
 }
 
-/// Paths to all values inside one, itself first.
+/// Collects the JSON pointers of a value and all its descendants.
 fn places(value: &Value, path: &str, found: &mut Vec<String>) {
     found.push(path.to_owned());
     match value {
@@ -37,7 +37,7 @@ fn places(value: &Value, path: &str, found: &mut Vec<String>) {
     }
 }
 
-/// Values at and beyond what forms allow.
+/// Generates values at and beyond the limits of the schemas.
 fn strange() -> impl Strategy<Value = Value> {
     let numbers = [-1.0_f64, 0.0, 0.5, 1.0, 31.0, 32.0, 100.0, 101.0, 255.0, 256.0, 1e9, 1e12];
     let texts = ["", "x", ANN, PET, "pet_x", "Hardy", "Male", "self", "opponent", "use-skill"];
@@ -55,7 +55,7 @@ fn strange() -> impl Strategy<Value = Value> {
     ]
 }
 
-/// Puts other values in some places of a form, or takes what is there away.
+/// Replaces or removes values at some positions in a payload.
 fn changed(form: &Value, changes: &[(prop::sample::Index, Option<Value>)]) -> Value {
     let mut form = form.clone();
     for (place, value) in changes {
@@ -86,7 +86,7 @@ fn changes() -> impl Strategy<Value = Vec<(prop::sample::Index, Option<Value>)>>
     )
 }
 
-/// The one rule that no schema can tell.
+/// Checks the limit on the sum of effort values, the only rule that the schema cannot express.
 fn has_too_much_effort(team: &Value) -> bool {
     let pets = team["team"].as_array().into_iter().flatten();
     let sum = |pet: &Value| -> f64 {
@@ -132,7 +132,7 @@ proptest! {
             _ => json!({"type": "surrender", "player": ANN, "more": 1}),
         };
         let form = changed(&sample, &changes);
-        prop_assume!(form["player"] != PET, "somebody else's");
+        prop_assume!(form["player"] != PET, "another player's choice");
         let taken = selection::parse(&form, ANN.parse().unwrap()).is_ok();
         prop_assert_eq!(taken, described("submitPlayerSelection").is_valid(&form), "{:#}", form);
     }

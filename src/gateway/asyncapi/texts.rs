@@ -1,148 +1,153 @@
-//! What the document says of each event, for authors of clients: what it is for, and what else they have to know.
+//! Summaries and descriptions of the events in the `AsyncAPI` document, written for client authors.
 
 use super::About;
 use crate::events::{Event, Push};
 
-/// Of the whole interface.
-pub(super) const ALL: &str = "Namespace `/` of Socket.IO 4, by websocket or polling. Guests name their `playerId` in the query; a registered \
-     player also sends its access token, as `token` in `auth`.\n\n\
-     Arguments of an event: its payload, if it has one; then, if a retry is to be harmless, \
-     `{\"requestId\": \"1 to 64 of A-Za-z0-9_-\"}`; then the callback for the acknowledgement, which is optional.\n\n\
-     Any event can be refused with the details `RATE_LIMIT_EXCEEDED` (more than 20 events in a second in the long \
-     run), and with `BATTLE_OWNER_TEMP_UNAVAILABLE` while no majority of the nodes answers: then try again.";
+/// Description of the whole API.
+pub(super) const ALL: &str = "Namespace `/` of Socket.IO 4, over WebSocket or polling. Guests pass their `playerId` in the query. Registered \
+ players also send their access token, as `token` in `auth`.\n\nThe arguments of an event are, in order: its \
+ payload, if it has one; optionally `{\"requestId\": \"1 to 64 of A-Za-z0-9_-\"}`, which makes retries idempotent; \
+ and optionally the acknowledgement callback.\n\nAny event can be rejected with the details `RATE_LIMIT_EXCEEDED` \
+ (a sustained rate above 20 events per second), or with `BATTLE_OWNER_TEMP_UNAVAILABLE` while a majority of the \
+ nodes is unreachable. Retry in that case.";
 
-/// Of the client's answer to a heartbeat.
+/// Text for the client's reply to a heartbeat.
 pub(super) const PONG: About =
-    ("Answer a heartbeat.", "Send one for each `ping`, without arguments and callback.");
+    ("Reply to a heartbeat.", "Send one for each `ping`, without arguments or callback.");
 
-/// Of a handshake that fails.
+/// Text for a failed handshake.
 pub(super) const REFUSED: About = (
     "The connection was refused.",
-    "Comes instead of `connect`. The client library doesn't try again by itself.",
+    "Sent instead of `connect`. The client library does not retry automatically.",
 );
 
-/// Of what clients send.
+/// Returns the text for a client event.
 pub(super) fn of_event(event: Event) -> About {
     match event {
         Event::GetServerState => (
-            "Count players, queue and rooms of the whole cluster.",
-            "Works as soon as the socket is connected, in a battle and outside.",
+            "Get cluster-wide counts of players, queue entries and rooms.",
+            "Available as soon as the socket is connected, both in and outside a battle.",
         ),
         Event::JoinMatchmaking => (
-            "Queue for a match with a team.",
-            "The answer comes before anybody is paired; `matchSuccess` follows when there is an opponent. Joining again \
-             replaces the entry and moves it to the end of the queue.\n\n\
-             Refused are a payload that is no team (`Invalid player data: …`), a team with another player's id \
-             (`PLAYER_ID_MISMATCH`), and species, skills or marks that don't exist (`Failed to validate player data`).",
+            "Join the matchmaking queue with a team.",
+            "The acknowledgement is sent before any match is made; `matchSuccess` follows once an opponent is \
+             found. Joining again replaces the entry and moves it to the end of the queue.\n\nThe request is \
+             rejected if the payload is not a valid team (`Invalid player data: …`), if the team has another \
+             player's id (`PLAYER_ID_MISMATCH`), or if it uses unknown species, skills or marks (`Failed to \
+             validate player data`).",
         ),
         Event::CancelMatchmaking => (
             "Leave the queue.",
-            "Succeeds also if this session isn't queued. A match that was made before still counts.",
+            "Also succeeds if this session is not queued. A match that was already made is not cancelled.",
         ),
         Event::Ready => (
-            "Say that this player is ready for the battle.",
-            "The battle starts when both players are ready. Sent again, it has no effect.",
+            "Mark this player as ready for the battle.",
+            "The battle starts when both players are ready. Sending it again has no effect.",
         ),
         Event::SubmitPlayerSelection => (
-            "Choose: use a skill, switch, pass or give up.",
-            "Until everybody who is asked has chosen, another choice replaces this one. What comes of it is told by \
-             `battleEvent`.\n\n\
-             Refused are a malformed choice (`INVALID_SELECTION_DATA`) and one that is not legal now \
-             (`INVALID_SELECTION`).",
+            "Submit a choice: use a skill, switch, pass or surrender.",
+            "A new choice replaces the previous one until all prompted players have chosen. The outcome is sent \
+             as `battleEvent`.\n\nA choice is rejected if it is malformed (`INVALID_SELECTION_DATA`) or not \
+             currently legal (`INVALID_SELECTION`).",
         ),
         Event::GetState => (
-            "Read the battle as this player may see it.",
-            "Works from `matchSuccess` until 5 seconds after a regular end. While the battle moves to another node, the \
-             answer comes later.",
+            "Get the battle state as this player may see it.",
+            "Available from `matchSuccess` until 5 seconds after a regular end. The acknowledgement is delayed \
+             while the battle moves to another node.",
         ),
         Event::GetAvailableSelection => (
-            "List the choices that are legal now.",
-            "The list is empty when nothing is asked of this player, and outside of a battle.",
+            "List the choices that are currently legal.",
+            "The list is empty if this player is not prompted for a choice, and outside a battle.",
         ),
-        Event::IsTimerEnabled => ("Ask whether there are clocks.", "False outside of a battle."),
+        Event::IsTimerEnabled => ("Get whether the clocks are enabled.", "Returns false outside a battle."),
         Event::GetPlayerTimerState => (
-            "Read one player's clocks.",
-            "Null outside of a battle, and for a player who isn't in it.",
+            "Get one player's clocks.",
+            "Returns null outside a battle, and for a player who is not in the battle.",
         ),
         Event::GetAllPlayerTimerStates => (
-            "Read both players' clocks.",
-            "Player A's clocks come first. The list is empty outside of a battle.",
+            "Get both players' clocks.",
+            "Player A's clocks come first. The list is empty outside a battle.",
         ),
         Event::GetTimerConfig => {
-            ("Read the limits of the clocks.", "The answer is an empty object outside of a battle.")
+            ("Get the time limits.", "Returns an empty object outside a battle.")
         }
         Event::StartAnimation => (
-            "Say that this client begins to play an animation.",
-            "Both players' clocks stand still until it ends. `disabled` means that they go on. It is never refused.",
+            "Report that this client has started an animation.",
+            "Both players' clocks are paused until it ends. The result `disabled` means that they keep running. \
+             This event is never rejected.",
         ),
         Event::EndAnimation | Event::ReportAnimationEnd => (
-            "Say that an animation has ended at this client.",
-            "The clocks go on when no other animation lasts. There is no acknowledgement.",
+            "Report that an animation has ended on this client.",
+            "The clocks resume once no other animation is running. There is no acknowledgement.",
         ),
-        // Those of private rooms stand in `parties.rs`.
+        // The texts of private room events are in `private_rooms.rs`.
         _ => ("", ""),
     }
 }
 
-/// Of what the server sends unasked.
+/// Returns the text for an event that the server pushes.
 pub(super) fn of_push(push: Push) -> About {
     match push {
         Push::Ping => (
-            "Heartbeat: answer it with `pong`.",
-            "Comes every 5 seconds. A client that hasn't answered for 10 seconds is disconnected.",
+            "Heartbeat. Reply with `pong`.",
+            "Sent every 5 seconds. A client that has not replied for 10 seconds is disconnected.",
         ),
         Push::UpdateState => (
-            "Counts of players, queue and rooms of the whole cluster.",
-            "Comes 5 seconds after the connection, then every 10 seconds.",
+            "Cluster-wide counts of players, queue entries and rooms.",
+            "Sent 5 seconds after connecting, then every 10 seconds.",
         ),
         Push::MatchSuccess => (
             "An opponent was found.",
-            "The battle can be looked at from now on. It starts when both players are ready.",
+            "The battle state is available from now on. The battle starts when both players are ready.",
         ),
         Push::BattleEvent => (
-            "Something happened in the battle.",
-            "`stateDelta`, in the format of jsondiffpatch, leads from the state known before to the one at this message. \
-             It is missing when nothing changed.",
+            "A battle message.",
+            "`stateDelta`, in jsondiffpatch format, transforms the previous state into the state at this message. \
+             It is omitted if nothing changed.",
         ),
         Push::RoomClosed => (
             "The battle's room is closed.",
-            "Follows the message `BATTLE_END`. Without that, the battle was given up and nobody has won. Who has come back \
-             to the battle and not sent `ready` since gets it again 16 seconds later, if he does nothing else before.",
+            "Follows the `BATTLE_END` message. Without that message, the battle was abandoned and has no winner. \
+             A player who reconnected to the battle and has not sent `ready` since then receives it again after 16 \
+             seconds, unless they do something else first.",
         ),
         Push::TimerSnapshot => (
-            "The player's clocks, from which his client counts on by itself.",
-            "Comes when they jump: when he may choose or has chosen, when animations begin or have ended, and after `ready` \
-             in a running battle. With both players' clocks it is the first of three events to a player who connects \
-             while his battle is running.",
+            "The player's clocks, which the client then counts down locally.",
+            "Sent whenever the clocks change state: when the player may choose or has chosen, when animations \
+             start or end, and after `ready` in a running battle. It is also the first of three events sent to a \
+             player who connects during their battle; it then contains both players' clocks.",
         ),
         Push::BattleReconnect => (
             "The state of the running battle, after a reconnect.",
-            "Second of three events to a player who connects while his battle is running. The next `stateDelta` changes \
-             this state. Until he sends `ready`, it comes again when somebody may choose.",
+            "Second of three events sent to a player who connects during their battle. The next `stateDelta` \
+             applies to this state. Until the player sends `ready`, it is sent again whenever a choice is \
+             requested.",
         ),
         Push::ReconnectTest => (
             "The reconnect is complete.",
-            "Last of three events to a player who connects while his battle is running.",
+            "Last of three events sent to a player who connects during their battle.",
         ),
         Push::OpponentDisconnected => (
-            "The opponent has lost the connection.",
-            "An opponent who isn't back after `graceTimeRemaining` loses the battle.",
+            "The opponent has disconnected.",
+            "An opponent who does not reconnect within `graceTimeRemaining` loses the battle.",
         ),
         Push::OpponentReconnected => (
-            "The opponent is back.",
-            "Follows each loss of the connection that was made good in time.",
+            "The opponent has reconnected.",
+            "Sent each time the opponent reconnects within the grace period.",
         ),
         Push::RateLimitWarning => (
-            "The client has nearly sent too much.",
-            "Less than a fifth of `burst` is left. What comes beyond it is refused, and who goes on is cut.",
+            "The client is close to its rate limit.",
+            "Less than a fifth of `burst` is left. Events over the limit are rejected, and a client that keeps \
+             exceeding it is disconnected.",
         ),
         Push::MatchmakingError => (
-            "Another pack was activated, and the player's team or rule set no longer fits.",
+            "Another pack was activated, and the player's team or rule set is no longer valid.",
             "A queued player has lost their place, and `roomClosed` follows. A player in a private room is no longer ready.",
         ),
         Push::PrivateRoomEvent => (
-            "Something has happened in the private room.",
-            "Each change ends with a `roomUpdate`, which has the whole room. `peerSignal` comes from another browser (`sendPrivateRoomPeerSignal`).",
+            "An event in the private room.",
+            "Each change ends with a `roomUpdate`, which contains the whole room. `peerSignal` comes from another \
+             browser (`sendPrivateRoomPeerSignal`).",
         ),
     }
 }

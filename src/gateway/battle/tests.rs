@@ -1,4 +1,4 @@
-//! What the newest clients rely on in a battle: pages that poll, asked through everything that is served.
+//! Tests of the battle behaviour that newer clients rely on, using polling clients against the full HTTP service.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,37 +20,37 @@ use crate::battle::starter::sample_team;
 use crate::server::run::service;
 use crate::server::testing::Node;
 
-/// How long something is waited for that must come.
+/// Timeout for anything that is expected to happen.
 const DEADLINE: Duration = Duration::from_secs(20);
-/// Stands between two packets of a payload.
+/// Separator between the packets of an Engine.IO payload.
 const SEPARATOR: char = '\u{1e}';
 
-/// Asks once; the answer's text.
+/// Sends one request and returns the response body.
 async fn ask(service: &Router, request: Request<Body>) -> String {
     let answer = timeout(DEADLINE, service.clone().oneshot(request)).await.unwrap().unwrap();
     let body = answer.into_body().collect().await.unwrap().to_bytes();
     String::from_utf8(body.to_vec()).unwrap()
 }
 
-/// A connected page.
+/// A connected polling client.
 struct Page {
     service: Router,
     player: PlayerId,
     path: String,
     asked: AtomicU64,
-    /// What has arrived and was not looked at: arrays of a name and arguments, or of an answer.
+    /// Received events and acks that have not been consumed yet, each with its name and argument.
     heard: Mutex<VecDeque<(String, Value)>>,
 }
 
 impl Page {
-    /// A new player.
+    /// Creates a guest and connects it.
     async fn new(service: &Router) -> Self {
         let made = Request::post("/api/v1/auth/create-guest").body(Body::empty()).unwrap();
         let made: Value = serde_json::from_str(&ask(service, made).await).unwrap();
         Self::of(service, made["data"]["playerId"].as_str().unwrap().parse().unwrap()).await
     }
 
-    /// The page of a player, loaded anew.
+    /// Connects a new client for an existing player, like a page reload.
     async fn of(service: &Router, player: PlayerId) -> Self {
         let path = "/socket.io/?EIO=4&transport=polling";
         let open = Request::get(format!("{path}&playerId={player}&sessionId=tab"));
@@ -69,12 +69,12 @@ impl Page {
         assert_eq!(ask(&self.service, post).await, "ok");
     }
 
-    /// The next payload.
+    /// Polls for the next payload.
     async fn poll(&self) -> String {
         ask(&self.service, Request::get(&self.path).body(Body::empty()).unwrap()).await
     }
 
-    /// The next thing that is no heartbeat: an event's name and argument, or `ack` and the answer.
+    /// Returns the next packet other than a heartbeat: an event's name and argument, or `ack` and the ack's value.
     async fn next(&self) -> (String, Value) {
         loop {
             if let Some(heard) = self.heard.lock().pop_front() {
@@ -96,7 +96,7 @@ impl Page {
         }
     }
 
-    /// Everything up to the next event of this name, with its argument.
+    /// Reads until the next event with the given name. Returns the events before it, and its argument.
     async fn until(&self, name: &str) -> (Vec<(String, Value)>, Value) {
         let mut before = Vec::new();
         loop {
@@ -113,7 +113,7 @@ impl Page {
         self.send(&format!("42{}{arguments}", self.asked.fetch_add(1, Ordering::Relaxed))).await;
     }
 
-    /// The answer to an event; what comes before it is not looked at.
+    /// Emits an event and returns its ack, discarding the events that arrive before it.
     async fn answer(&self, event: &str, payload: Option<Value>) -> Value {
         self.emit(event, payload).await;
         self.until("ack").await.1
@@ -125,7 +125,7 @@ impl Page {
         assert_eq!(joined["data"]["status"], "QUEUED", "{joined}");
     }
 
-    /// Makes the first choice that is offered.
+    /// Submits the first available choice.
     async fn choose(&self) {
         let choices = self.answer("getAvailableSelection", None).await;
         let chosen = self.answer("submitPlayerSelection", Some(choices["data"][0].clone())).await;
@@ -133,7 +133,7 @@ impl Page {
     }
 }
 
-/// Two pages in one battle that has begun, and its room.
+/// Returns two clients in a battle that has started, and the battle's room.
 async fn duel(service: &Router) -> (Page, Page, RoomId) {
     let (a, b) = (Page::new(service).await, Page::new(service).await);
     a.join(0).await;
@@ -152,7 +152,7 @@ async fn has_replica(host: &BattleHost, room: RoomId) -> bool {
     timeout(DEADLINE, answered).await.unwrap().unwrap()
 }
 
-/// The one clock in a `timerSnapshot`.
+/// Returns the single clock in a `timerSnapshot`, checking that it is the client's own.
 fn own<'a>(page: &Page, told: &'a Value) -> &'a Value {
     let clocks = told["snapshots"].as_array().unwrap();
     assert_eq!((clocks.len(), &clocks[0]["playerId"]), (1, &json!(page.player)), "{told}");
@@ -180,7 +180,7 @@ async fn a_match_is_never_in_one_payload_with_the_word_that_its_player_is_queued
     for _ in 0..5 {
         let (a, b) = (Page::new(&service).await, Page::new(&service).await);
         a.join(0).await;
-        // The poll is there before the answer is.
+        // Start the poll first, so that it is pending when the ack is sent.
         let team = sample_team(b.player, "n", 1);
         let (queued, ()) = tokio::join!(b.poll(), b.emit("joinMatchmaking", Some(team)));
         assert!(queued.contains("QUEUED") && !queued.contains("matchSuccess"), "{queued}");
@@ -195,7 +195,7 @@ async fn each_player_is_told_of_his_own_clock_when_it_jumps_behind_what_made_it_
     let (a, b, _) = duel(&service(&node.app)).await;
     for page in [&a, &b] {
         let (before, told) = page.until("timerSnapshot").await;
-        // B has heard it before he was told that he is ready.
+        // B received the prompt before the ack of its `ready`.
         assert!(before.last().is_none_or(|(_, it)| it["type"] == "TURN_ACTION"), "{before:?}");
         let clock = own(page, &told);
         assert_eq!(
@@ -217,7 +217,7 @@ async fn each_player_is_told_of_his_own_clock_when_it_jumps_behind_what_made_it_
     let animation = json!({"source": "x", "expectedDuration": 5_000, "ownerId": b.player});
     b.answer("startAnimation", Some(animation)).await;
     let (before, told) = b.until("timerSnapshot").await;
-    assert!(before.is_empty(), "the opponent's choice is no news: {before:?}");
+    assert!(before.is_empty(), "the opponent's choice must not produce an event: {before:?}");
     assert_eq!(own(&b, &told)["hasActiveAnimations"], true);
 }
 
@@ -233,14 +233,14 @@ async fn who_comes_back_hears_how_the_last_skills_ended_then_the_state_and_at_re
     let is_end = |(_, it): &(_, Value)| it["type"] == "SKILL_USE_END";
     let mut ends: Vec<(String, Value)> = Vec::new();
     for (name, end) in told.into_iter().filter(is_end) {
-        // Of each pet the last one.
+        // Keep only the last one for each pet.
         ends.retain(|(_, earlier)| earlier["data"] != end["data"]);
         ends.push((name, end));
     }
     let a = Page::of(&service, a.player).await;
     let (before, state) = a.until("battleReconnect").await;
     let (old, clocks) = before.split_at(before.len() - 1);
-    assert_eq!(old, ends, "with their numbers");
+    assert_eq!(old, ends, "including their sequence numbers");
     assert_eq!(clocks[0].1["snapshots"].as_array().map(Vec::len), Some(2), "{clocks:?}");
     assert!(clocks[0].1["snapshots"][1]["config"]["enabled"] == true, "{clocks:?}");
     assert_eq!(state["roomId"], json!(room));
@@ -257,7 +257,7 @@ async fn a_battle_that_lives_is_waited_for_until_it_can_be_looked_at() {
     let node = Node::start(&[]).await;
     let (a, _b, room) = duel(&service(&node.app)).await;
     let host = &node.app.gateway.host;
-    // As if this node had not come to building it.
+    // Simulate a node that has not built the replica yet.
     host.removed(room);
     while has_replica(host, room).await {}
     a.emit("getState", None).await;
