@@ -1,8 +1,9 @@
-//! Players that a node brings itself (`BOTS`): for whoever would else wait alone, on a laptop or at night.
+//! Bots run by a node (`BOTS`), as opponents for players who would otherwise wait alone, for example in development or
+//! at night.
 //!
-//! A bot is a client like any other: it comes over the node's own port, and the log knows nothing of it. Only who waits
-//! at this node is helped from here, so nodes don't send several bots to one player. A bot joins the queue of that
-//! player, and stays there only while they wait.
+//! A bot is an ordinary client. It connects to the node's own port, and the state machine does not know that it is a
+//! bot. A node only sends bots to its own players, so that several nodes do not send one to the same player. A bot
+//! joins that player's queue, and stays in it only while they wait.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -21,19 +22,19 @@ use crate::events::{Event, Push};
 use crate::rest::App;
 use crate::system::random;
 
-/// How often the queue is looked at.
+/// Interval between polls of the queue.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// Pause after a bot has failed to queue, before the next one is sent to that queue.
+/// Delay after a bot has failed to queue, before another is sent to that queue.
 const RETRY_PAUSE: Duration = Duration::from_secs(5);
-/// How long a bot thinks, milliseconds.
+/// Range of a bot's delay before each choice, in milliseconds.
 const THINKS_MS: std::ops::Range<u64> = 400..1_500;
-/// Out of a hundred choices, those that are the strongest ones.
+/// Percentage of choices in which a bot picks the strongest option.
 const CLEVER: u32 = 70;
-/// Names, one after the other.
+/// Bot names, assigned in turn.
 const NAMES: [&str; 12] =
     ["Mira", "Taro", "Lin", "Noa", "Ivo", "Suri", "Kai", "Ada", "Juno", "Remy", "Yuki", "Odo"];
 
-/// An account that a bot plays with, again and again.
+/// A bot's account, reused for all its battles.
 #[derive(Clone)]
 struct Account {
     id: String,
@@ -41,7 +42,7 @@ struct Account {
     token: Option<String>,
 }
 
-/// Bots without a battle now, and how many there may still be.
+/// Accounts of idle bots, and the number of accounts that may still be created.
 struct Idle {
     accounts: Vec<Account>,
     unmade: usize,
@@ -49,20 +50,20 @@ struct Idle {
 
 struct Bots {
     app: Weak<App>,
-    /// Where this node is reached from here.
+    /// URL at which this node can reach itself.
     url: String,
     idle: Mutex<Idle>,
-    /// The queues in which a bot of this node waits: at most one for each bot.
+    /// Queues in which one of this node's bots is waiting, with at most one entry per bot.
     helping: Mutex<BTreeSet<Option<RuleSetId>>>,
 }
 
-/// Begins to help those who wait; ends with the node.
+/// Starts the task that sends bots to waiting players. It exits with the node.
 pub(crate) fn keep(app: &Arc<App>, url: String) {
     let unmade = app.settings.pages.bots;
     if unmade == 0 {
         return;
     }
-    info!(bots = unmade, after = ?app.settings.pages.bots_after, "bots come to whoever waits alone");
+    info!(bots = unmade, after = ?app.settings.pages.bots_after, "bots are enabled for players who wait alone");
     let idle = Mutex::new(Idle { accounts: Vec::new(), unmade });
     let bots = Arc::new(Bots { app: Arc::downgrade(app), url, idle, helping: Mutex::default() });
     tokio::spawn(async move {
@@ -81,21 +82,21 @@ pub(crate) fn keep(app: &Arc<App>, url: String) {
     });
 }
 
-/// A player who waits alone in their queue.
+/// A player who is waiting alone in their queue.
 struct Lonely {
     session: SessionKey,
-    /// Identifies the ticket.
+    /// Queue position, which identifies the ticket.
     place: u64,
-    /// The queue; `None` while the cluster has one for all.
+    /// The queue, or `None` while the cluster has a single shared one.
     line: Option<RuleSetId>,
-    /// What their client asked for.
+    /// The rule set that the player's client requested.
     choice: RuleSetChoice,
-    /// As the log keeps it.
+    /// The player's team, as stored in the Raft log.
     team: Arc<str>,
 }
 
-/// The player who has waited longest at this node, if that is long enough, nobody else is there for them, and no bot is on
-/// its way to their queue.
+/// Finds the player on this node who has waited longest, provided that they have waited long enough, have no eligible
+/// opponent, and no bot is already joining their queue.
 fn waits_alone(app: &App, helping: &BTreeSet<Option<RuleSetId>>) -> Option<Lonely> {
     let after = u64::try_from(app.settings.pages.bots_after.as_millis()).unwrap_or(u64::MAX);
     let (me, now) = (app.cluster.node(), WallTime(random::wall_ms()));
@@ -125,7 +126,8 @@ fn waits_alone(app: &App, helping: &BTreeSet<Option<RuleSetId>>) -> Option<Lonel
 }
 
 impl Lonely {
-    /// What a bot queues with: the same team, asked for in the same way, so that it passes the same checks.
+    /// Builds the bot's queue payload. It copies the player's team and request format, so that it passes the same
+    /// checks.
     fn payload(&self, bot: &Account) -> Json {
         let mut team = gate::stored_team(&self.team);
         if team::is_pet_list(&team) {
@@ -141,23 +143,23 @@ impl Lonely {
 }
 
 impl Bots {
-    /// Queues a bot, and lets it play if it is paired.
+    /// Queues a bot, and plays the battle if it is matched.
     async fn help(self: Arc<Self>, account: Account, lonely: Lonely) {
         let paired = self.queue(&account, &lonely).await;
         if let Err(error) = &paired {
-            debug!(%error, player.id = account.id, "a bot could not come");
+            debug!(%error, player.id = account.id, "a bot failed to queue");
             sleep(RETRY_PAUSE).await;
         }
         self.helping.lock().remove(&lonely.line);
         if let Ok(Some(socket)) = paired
             && let Err(error) = play(socket, &account.id).await
         {
-            debug!(%error, player.id = account.id, "a bot's battle was cut short");
+            debug!(%error, player.id = account.id, "a bot's battle was interrupted");
         }
         self.idle.lock().accounts.push(account);
     }
 
-    /// Returns when this player's ticket has left its queue.
+    /// Waits until this player's ticket has left its queue.
     async fn gone(&self, lonely: &Lonely) {
         let waits = |app: Arc<App>| {
             let found = app.cluster.read(|machine, _| {
@@ -175,7 +177,7 @@ impl Bots {
         }
     }
 
-    /// A bot that has nothing to do; `None` if all play.
+    /// Takes an idle bot's account, creating one if needed. Returns `None` if all bots are busy.
     async fn take(&self) -> Option<Account> {
         let number = {
             let mut idle = self.idle.lock();
@@ -188,7 +190,7 @@ impl Bots {
         match self.make(number).await {
             Ok(account) => Some(account),
             Err(error) => {
-                debug!(%error, "no account for a bot");
+                debug!(%error, "failed to create a bot account");
                 self.idle.lock().unmade += 1;
                 None
             }
@@ -205,13 +207,13 @@ impl Bots {
         if let Err(error) =
             rest("PUT", &format!("{url}/api/v1/auth/update-player-name"), &rename).await
         {
-            debug!(%error, "a bot keeps the name of a guest");
+            debug!(%error, "failed to rename a bot; it keeps its guest name");
         }
         Ok(Account { id, name, token })
     }
 
-    /// Queues for as long as the player waits: where ratings count, it may take until both accept each other. Gives the
-    /// socket once it is paired.
+    /// Keeps the bot queued for as long as the player waits. With rating-based pairing, it may take time until their
+    /// windows overlap. Returns the socket once the bot is matched.
     async fn queue(
         &self,
         account: &Account,
@@ -226,7 +228,7 @@ impl Bots {
             () = self.gone(lonely) => {}
         }
         socket.ask(Event::CancelMatchmaking.name(), None).await?;
-        // A match from before that was told before the answer.
+        // A match made before the cancellation was announced before its ack, so check for one.
         match timeout(LOOK_EVERY, paired(&mut socket)).await {
             Ok(paired) => paired.map(|()| Some(socket)),
             Err(_) => Ok(None),
@@ -243,7 +245,7 @@ async fn paired(socket: &mut Socket) -> Result<(), ClientError> {
     Err(ClientError { doing: "wait for a match", reason: "the connection was lost".to_owned() })
 }
 
-/// Plays until the room is closed, or the connection is.
+/// Plays until the room or the connection is closed.
 async fn play(mut socket: Socket, id: &str) -> Result<(), ClientError> {
     socket.ask(Event::Ready.name(), None).await?;
     while let Some((event, message)) = socket.next_event().await {
@@ -273,14 +275,14 @@ async fn choose(socket: &mut Socket) -> Result<(), ClientError> {
         list(&choices).filter(|choice| choice["type"] != "surrender").collect();
     let is_clever = rand::rng().random_ratio(CLEVER, 100);
     let random = || others.get(rand::rng().random_range(0..others.len().max(1))).copied();
-    // In a game that it does not know, all choices are alike to it.
+    // In an unknown game, the bot chooses at random.
     let knows_game = others.iter().any(|choice| choice["type"] == "use-skill");
     let strongest = strongest(&choices, &state).filter(|_| is_clever && knows_game);
     let choice = strongest.or_else(random);
     if let Some(choice) = choice {
-        // The clock may have been quicker; then the next question comes.
+        // The turn may have timed out first. The bot then waits for the next prompt.
         if let Err(error) = socket.ask(Event::SubmitPlayerSelection.name(), Some(choice)).await {
-            debug!(%error, "a bot's choice was not taken");
+            debug!(%error, "a bot's choice was rejected");
         }
     }
     Ok(())

@@ -1,11 +1,12 @@
-//! Certificates by which the nodes of a cluster know each other; that of the port for players is in `public.rs`, and those of
-//! other services are looked at in `verifier.rs`.
+//! Mutual TLS between the nodes of a cluster. The certificate of the player port is handled in `public.rs`, and those
+//! of external services are verified in `verifier.rs`.
 //!
-//! A folder holds them under the names that Kubernetes gives them: `ca.crt` has the authorities that vouch for nodes,
-//! `tls.crt` and `tls.key` are this node's own. Whoever an authority vouches for is a node. Names in certificates don't
-//! count: nodes move, and who is who they prove to each other behind that (`raft/src/transport/handshake.rs`).
+//! The files are in one directory, with the names that Kubernetes uses: `ca.crt` holds the trusted CAs, and `tls.crt`
+//! and `tls.key` are this node's own. Any peer with a certificate from a trusted CA is accepted as a node. Names in
+//! certificates are ignored, because nodes move. They prove their identity in the handshake that follows
+//! (`raft/src/transport/handshake.rs`).
 //!
-//! The files are looked at again with each new connection (`reread.rs`).
+//! The files are checked for changes on every new connection (`reread.rs`).
 
 use std::fmt;
 use std::io;
@@ -35,17 +36,17 @@ pub(crate) use reread::FILE_BYTES_MAX;
 use reread::{Made, Reread, wrong};
 use vouched::Vouched;
 
-/// The authorities.
+/// File name of the CA certificates.
 pub(crate) const AUTHORITIES: &str = "ca.crt";
-/// A node's own certificate, with those between it and an authority behind it.
+/// File name of the node's certificate, followed by any intermediate certificates.
 pub(crate) const CERTIFICATE: &str = "tls.crt";
-/// Its key.
+/// File name of the node's private key.
 pub(crate) const KEY: &str = "tls.key";
 
-/// How often the files are looked at where no new connection does it.
+/// Interval at which the files are checked even without new connections.
 const LOOK_PERIOD: Duration = Duration::from_secs(3600);
 
-/// What is wrong with the certificates.
+/// Error returned for a missing or invalid certificate file.
 #[derive(Debug, thiserror::Error)]
 #[error("{}: {why}", path.display())]
 pub struct CertificateError {
@@ -53,13 +54,13 @@ pub struct CertificateError {
     why: String,
 }
 
-/// TLS between nodes, by what lies in a folder.
+/// TLS between nodes, configured from the files in a directory.
 pub(crate) struct PeerTls {
     files: Reread<Ends>,
     is_required: bool,
 }
 
-/// Both ends of a connection.
+/// TLS configuration for both sides of a connection.
 #[derive(Clone)]
 struct Ends {
     caller: TlsConnector,
@@ -67,13 +68,14 @@ struct Ends {
 }
 
 impl PeerTls {
-    /// Reads them; whether connections may also do without is the cluster's way to get there.
+    /// Loads the certificates. `is_required` is `false` while a cluster migrates to TLS and still allows plaintext
+    /// connections.
     pub(crate) fn open(folder: &Path, is_required: bool) -> Result<Arc<Self>, CertificateError> {
         let files = Reread::open(folder, vec![AUTHORITIES, CERTIFICATE, KEY], Ends::read)?;
         Ok(Arc::new(Self { files, is_required }))
     }
 
-    /// Looks at the files now and then, for whoever reads the log.
+    /// Checks the files periodically, so that errors and approaching expiry are logged.
     pub(crate) async fn watch(self: Arc<Self>) {
         loop {
             tokio::time::sleep(LOOK_PERIOD).await;
@@ -95,7 +97,7 @@ impl Armour for PeerTls {
 
     fn call(&self, stream: Stream) -> BoxFuture<'_, io::Result<Stream>> {
         Box::pin(async move {
-            // It is not told, and not looked at.
+            // This placeholder name is neither sent nor verified.
             let nobody = ServerName::try_from("node.serverv2").map_err(io::Error::other)?;
             let stream = self
                 .files
@@ -117,7 +119,7 @@ impl Armour for PeerTls {
     }
 }
 
-/// An error with the word that says where to look.
+/// Prefixes an error with `TLS`, to show where it comes from.
 fn tls(error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("TLS: {error}"))
 }
@@ -135,14 +137,14 @@ impl Ends {
             WebPkiClientVerifier::builder_with_provider(authorities.into(), provider.clone())
                 .build()
                 .map_err(|error| wrong(folder, AUTHORITIES, &error))?;
-        // As the other nodes will.
+        // Verify our own certificate as the other nodes will.
         verifier.verify_client_cert(&own[0], &own[1..], UnixTime::now()).map_err(|error| {
-            let why = format!("other nodes would not take it, by {AUTHORITIES}: {error}");
+            let why = format!("other nodes would reject this certificate when verifying it against {AUTHORITIES}: {error}");
             wrong(folder, CERTIFICATE, &why)
         })?;
         let until = reread::end_of(&own[0]);
         let (called, caller) = configs(&provider, verifier, own, key).map_err(|error| {
-            wrong(folder, KEY, &format!("it does not go with {CERTIFICATE}: {error}"))
+            wrong(folder, KEY, &format!("the key does not match {CERTIFICATE}: {error}"))
         })?;
         let it = Self { caller: Arc::new(caller).into(), called: Arc::new(called).into() };
         Ok(Made { it, until })
@@ -159,7 +161,7 @@ fn configs(
         .with_protocol_versions(&[&TLS13])?
         .with_client_cert_verifier(verifier.clone())
         .with_single_cert(own.clone(), key.clone_key())?;
-    // Connections last; nobody takes one up again.
+    // Connections are long-lived, so session resumption is not needed.
     called.send_tls13_tickets = 0;
     let mut caller = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&TLS13])?
@@ -170,10 +172,10 @@ fn configs(
     Ok((called, caller))
 }
 
-/// What all TLS of this program computes with.
+/// Returns the crypto provider for all TLS in this program.
 #[expect(
     deprecated,
-    reason = "ring lacks post-quantum key exchange; aws-lc is a C build of its own"
+    reason = "ring lacks post-quantum key exchange, but aws-lc needs its own C build"
 )]
 pub(crate) fn cryptography() -> Arc<CryptoProvider> {
     Arc::new(ring::default_provider())

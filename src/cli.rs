@@ -1,7 +1,7 @@
-//! The command line. Exit codes: 0 after a graceful stop, 1 after a failure, 2 for bad settings or usage.
+//! Command-line interface. Exit codes: 0 after a graceful shutdown, 1 after a failure, 2 for invalid settings or usage.
 //!
-//! Flags are built from the table of settings, so each is explained in `--help` with its default and
-//! what it may be, and an unknown one is refused.
+//! Flags are generated from the settings table, so `--help` documents each with its default and allowed values, and
+//! unknown ones are rejected.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -40,22 +40,22 @@ mod several;
 mod shell;
 mod table;
 
-/// The server failed.
+/// Exit code for a failure.
 const FAILED: u8 = 1;
-/// It was not started, because of its settings.
+/// Exit code for invalid settings.
 const BAD_SETTINGS: u8 = 2;
 
 const CONFIG: &str = "CONFIG";
 const NODES: &str = "NODES";
-/// Widest line of the help.
+/// Maximum line width of the help text.
 const HELP_WIDTH: usize = 110;
-/// Most nodes of `dev`; PEERS takes no more.
+/// Maximum number of nodes for `dev`, which is also the limit of `PEERS`.
 const NODES_MAX: i64 = 7;
 
-/// Time for the last lines of a server to be written.
+/// Timeout for flushing a server's last output.
 const LAST_WORDS_PATIENCE: Duration = Duration::from_secs(2);
 
-/// The program.
+/// Entry point of the program.
 pub fn main() -> ExitCode {
     if std::env::args_os().nth(1).is_some_and(|word| word == studio::RUNNER) {
         return run_rules();
@@ -66,26 +66,27 @@ pub fn main() -> ExitCode {
         Ok(matches) => (run(&matches), matches!(matches.subcommand_name(), Some("dev" | "run"))),
         Err(answer) => (explain(&answer), false),
     };
-    // Whoever asked for something gets the whole answer, also if he reads it page by page.
+    // Other commands wait without a timeout, so that their output is complete even when it is piped to a pager.
     match output::finish(is_server.then_some(LAST_WORDS_PATIENCE)) {
         Err(error) if !is_server => {
-            complain(&format!("serverv2: write to standard output: {error}"));
-            // It has failed already.
+            complain(&format!("serverv2: cannot write to standard output: {error}"));
+            // Ignore further errors, because the command has already failed.
             let _ = output::finish(Some(LAST_WORDS_PATIENCE));
             ExitCode::from(FAILED)
         }
-        // What a server says and nobody hears is no failure of it.
+        // A server does not fail just because its output cannot be written.
         _ => code,
     }
 }
 
-/// This process is an interpreter of a studio's rules, started by a server. It ends with the server: then nobody calls.
+/// Runs this process as a rules interpreter for the server that spawned it. It exits when the server closes standard
+/// input.
 fn run_rules() -> ExitCode {
     let served = serverv2_rules::serve(std::io::stdin().lock(), std::io::stdout().lock(), true);
     if served.is_ok() { ExitCode::SUCCESS } else { ExitCode::from(FAILED) }
 }
 
-/// Help and version are answers, bad usage is an error.
+/// Prints a clap result: help and version to standard output, usage errors to standard error.
 fn explain(answer: &clap::Error) -> ExitCode {
     let is_error = answer.use_stderr();
     let is_terminal =
@@ -130,7 +131,7 @@ fn run(matches: &ArgMatches) -> ExitCode {
         Some(("backup", flags)) => operate::command("backup", flags, lifecycle::backup),
         Some(("restore", flags)) => lifecycle::restore(flags),
         Some(("rules", flags)) => rules::run(flags),
-        _ => unreachable!("a subcommand is required, and these are all"),
+        _ => unreachable!("a subcommand is required, and all are handled"),
     }
 }
 
@@ -140,12 +141,12 @@ fn command() -> Command {
         .value_name("NUMBER")
         .value_parser(value_parser!(u16).range(1..=NODES_MAX))
         .help(
-            "Start so many nodes as one cluster, a process each: on PORT and the ports after it, with \
-             data in DATA_DIR (./data) under node-1, node-2, ... One that dies is started again.\n\
-             [default: 1] [allowed: a whole number from 1 to 7]",
+            "Start a cluster of this many nodes, each in its own process. They listen on PORT and the following \
+             ports, and store their data in node-1, node-2, ... under DATA_DIR (./data). A node that dies is \
+             restarted.\n[default: 1] [allowed: a whole number from 1 to 7]",
         );
     Command::new("serverv2")
-        .about("A battle server: players queue, are paired and fight, and no acknowledged turn is lost.")
+        .about("A replicated server for two-player, turn-based battles that never loses an acknowledged turn.")
         .version(env!("CARGO_PKG_VERSION"))
         .subcommand_required(true)
         .arg_required_else_help(true)
@@ -154,12 +155,12 @@ fn command() -> Command {
         .subcommand(with_settings(
             Mode::Dev,
             Command::new("dev")
-                .about("Serve on loopback, needing nothing else: for development and tests")
+                .about("Run a self-contained server on loopback, for development and tests")
                 .arg(nodes),
         ))
         .subcommand(with_settings(
             Mode::Run,
-            Command::new("run").about("Serve in production: as one of several nodes with PEERS, else as a cluster of one"),
+            Command::new("run").about("Run a production server: one node of a cluster if PEERS is set, otherwise a single node"),
         ))
         .subcommand(cluster::command().subcommands(lifecycle::cluster_commands()))
         .subcommands(look::commands())
@@ -174,7 +175,7 @@ fn command() -> Command {
         .subcommand(settings::command())
         .subcommands(shell::commands())
         .subcommand(Command::new("demo").about(
-            "Show a battle between two guests on a cluster of three nodes, with the leader killed in its middle",
+            "Run a battle between two guests on a three-node cluster, and kill the leader midway",
         ))
 }
 
@@ -183,7 +184,7 @@ fn demo() -> ExitCode {
         Ok(runtime) => runtime,
         Err(error) => {
             complain(&format!(
-                "serverv2 demo: start its threads: {error}; {}",
+                "serverv2 demo: cannot start threads: {error}; {}",
                 advice::AFTER_LIMIT
             ));
             return ExitCode::from(FAILED);
@@ -194,7 +195,8 @@ fn demo() -> ExitCode {
         if let Err(error) = &shown {
             complain(&format!("serverv2 demo: {error}"));
         }
-        // A stopped terminal is waited for, but the show has taken over the signals that would end that.
+        // Wait for the output to be written, even to a stopped terminal. The demo has replaced the default signal
+        // handlers, so handle the signals that should end this wait.
         if let Ok(mut signal) = StopSignal::listen() {
             tokio::select! {
                 () = output::written() => {}
@@ -212,8 +214,8 @@ fn with_settings(mode: Mode, command: Command) -> Command {
         .value_name("FILE")
         .value_parser(value_parser!(std::path::PathBuf))
         .help(
-            "A TOML file of settings, named as in the environment but in lower case. Flags win over \
-             the environment, the environment over the file.",
+            "TOML file of settings, named like the environment variables but in lower case. Flags override the \
+             environment, which overrides the file.",
         );
     let flags = SETTINGS.iter().map(|setting| {
         let flag = Arg::new(setting.name)
@@ -232,14 +234,14 @@ fn with_settings(mode: Mode, command: Command) -> Command {
         .long(LIFELINE)
         .hide(true)
         .action(ArgAction::SetTrue)
-        .help("Stop once standard input is closed: for servers that another process starts.");
+        .help("Shut down when standard input is closed. For servers started by another process.");
     let files = SECRET_FILES.iter().map(|file| {
         let section = SETTINGS.iter().find(|setting| setting.name == file.of).map(|it| it.section);
         Arg::new(file.name)
             .long(file.flag)
             .value_name("FILE")
             .help(format!(
-                "A file that holds {} and nothing else.\n[env: {}] [default: none]",
+                "File that contains only the value of {}.\n[env: {}] [default: none]",
                 file.of, file.name
             ))
             .help_heading(section.unwrap_or_default())

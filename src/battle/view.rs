@@ -1,10 +1,10 @@
-//! What one viewer may see of a battle: the contract's `BattleState` (5.4), typed.
+//! Typed form of the contract's `BattleState` (5.4): one viewer's view of a battle.
 //!
-//! An engine makes these with hidden information already removed (5.5), so whatever is here may be
-//! sent to the viewer it was made for. A view is cheap to make, keep and compare: texts and the
-//! parts that seldom change are shared with the engine's own state.
+//! Engines build views with hidden information already removed (5.5), so a view is safe to send to the viewer it was
+//! built for. Views are cheap to build, store and compare, because strings and rarely changing parts are shared with
+//! the engine's state.
 //!
-//! Serialized, a view is exactly what `getState` answers. [`super::delta`] compares two of them.
+//! A serialised view is exactly the reply to `getState`. [`super::delta`] compares two views.
 
 use std::sync::Arc;
 
@@ -16,19 +16,19 @@ use utoipa::ToSchema;
 
 use super::schema::NanoIdText;
 
-/// A battle as one viewer may see it, by whichever rules.
+/// One viewer's view of a battle, under either kind of rules.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(untagged)]
-#[expect(clippy::large_enum_variant, reason = "nearly all views are the large ones")]
+#[expect(clippy::large_enum_variant, reason = "nearly all views use the large variant")]
 pub enum View {
-    /// In the shape that the existing clients know.
+    /// A view in the format that the built-in game's clients expect.
     Pets(BattleView),
-    /// As a studio's own rules have it.
+    /// A view defined by scripted rules.
     Own(OwnView),
 }
 
 impl View {
-    /// The view of a battle by the built-in rules.
+    /// Returns the view if it belongs to a battle with the built-in rules.
     pub fn into_pets(self) -> Option<BattleView> {
         match self {
             Self::Pets(view) => Some(view),
@@ -37,12 +37,12 @@ impl View {
     }
 }
 
-/// What a studio's own rules show a viewer: a JSON object, if it is one, has the number of the last message, too.
+/// A view computed by scripted rules. If it is a JSON object, it is serialised with the last message's sequence id.
 #[derive(Clone, Debug, PartialEq)]
 pub struct OwnView {
-    /// As the rules gave it.
+    /// The state that the rules returned.
     pub state: Arc<Value>,
-    /// Number of the last message contained in this state. Never part of a delta.
+    /// Sequence id of the last message reflected in this state. Never part of a delta.
     pub sequence_id: Option<u64>,
 }
 
@@ -60,130 +60,130 @@ impl Serialize for OwnView {
     }
 }
 
-/// The whole battle as one viewer may see it.
+/// The state of a battle as one viewer may see it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct BattleView {
-    /// Whether it runs.
+    /// Whether the battle has started or ended.
     pub status: Status,
-    /// What is being done.
+    /// Current phase.
     pub current_phase: Phase,
-    /// 0 before the first turn.
+    /// Current turn number; 0 before the first turn.
     pub current_turn: u32,
-    /// Marks of the battlefield.
+    /// Marks on the battlefield.
     #[schema(value_type = Vec<MarkView>)]
     pub marks: Arc<[MarkView]>,
-    /// A, then B, for every viewer.
+    /// Player A, then player B, in the same order for every viewer.
     #[schema(min_items = 2, max_items = 2)]
     pub players: [PlayerView; 2],
-    /// Number of the last message contained in this state; absent before the first. Never part of a delta.
+    /// Sequence id of the last message reflected in this state; absent before the first message. Never part of a delta.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub sequence_id: Option<u64>,
 }
 
-/// Whether a battle runs.
+/// Whether a battle has started or ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BattleStatus)]
 pub enum Status {
     /// A player is not ready yet.
     Unstarted,
-    /// It runs.
+    /// The battle is in progress.
     On,
-    /// It is over.
+    /// The battle has ended.
     Ended,
 }
 
-/// What is being done in a battle.
+/// Phase of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = BattlePhase)]
 pub enum Phase {
-    /// Fainted pets are replaced.
+    /// Fainted pets are being replaced.
     #[serde(rename = "SWITCH_PHASE")]
     Switch,
-    /// Both players choose; also the phase before the start.
+    /// Both players are choosing. This is also the phase before the start.
     #[serde(rename = "SELECTION_PHASE")]
     Selection,
-    /// The turn is played.
+    /// The turn is being executed.
     #[serde(rename = "EXECUTION_PHASE")]
     Execution,
-    /// The battle is over.
+    /// The battle has ended.
     #[serde(rename = "ENDED")]
     Ended,
 }
 
-/// One side.
+/// One player's side of a battle.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PlayerView {
-    /// As sent in the team.
+    /// The name sent with the team.
     #[schema(value_type = String)]
     pub name: Arc<str>,
-    /// Whose side.
+    /// The player's id.
     #[schema(value_type = NanoIdText)]
     pub id: PlayerId,
-    /// What skills cost.
+    /// Current rage, which is spent on skills.
     pub rage: u32,
     /// Upper bound of `rage`.
     pub max_rage: u32,
-    /// Id of the pet in battle.
+    /// Id of the active pet.
     #[schema(value_type = NanoIdText)]
     pub active_pet: NanoId,
-    /// Living pets.
+    /// Number of pets that have not fainted.
     pub team_alives: u32,
-    /// In team order.
+    /// The pets, in team order.
     pub team: Vec<PetView>,
-    /// Own side only.
+    /// Only present for the viewer's own side.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<ModifierState>, nullable = false)]
     pub modifier_state: Option<Arc<ModifierState>>,
 }
 
-/// One pet, or the placeholder for one that has not appeared.
+/// A pet, or a placeholder for one that has not appeared yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PetView {
     /// Whether this is a placeholder.
     pub is_unknown: bool,
-    /// Given by its owner.
+    /// Name given by the pet's owner.
     #[schema(value_type = String)]
     pub name: Arc<str>,
-    /// Sent even in a placeholder.
+    /// Pet id; also present in a placeholder.
     #[schema(value_type = NanoIdText)]
     pub id: NanoId,
-    /// Data id.
+    /// Data id of the species.
     #[serde(rename = "speciesID")]
     #[schema(value_type = String)]
     pub species_id: Arc<str>,
-    /// Its element.
+    /// Element of the pet.
     pub element: Element,
-    /// 1 to 100; 0 in a placeholder.
+    /// Level, 1 to 100; 0 in a placeholder.
     pub level: u32,
-    /// 0: fainted.
+    /// Current HP; 0 if the pet has fainted.
     pub current_hp: u32,
     /// Upper bound of `currentHp`.
     pub max_hp: u32,
-    /// Ability and emblem included.
+    /// Marks on the pet, including its ability and emblem.
     #[schema(value_type = Vec<MarkView>)]
     pub marks: Arc<[MarkView]>,
     /// Absent in a placeholder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Vec<SkillView>>, nullable = false)]
     pub skills: Option<Arc<[SkillView]>>,
-    /// Own side only.
+    /// Only present for the viewer's own side.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<StatsView>, nullable = false)]
     pub stats: Option<Arc<StatsView>>,
-    /// Own side only.
+    /// Only present for the viewer's own side.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<ModifierState>, nullable = false)]
     pub modifier_state: Option<Arc<ModifierState>>,
 }
 
-/// Current values of a pet.
+/// Current stats of a pet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
-#[expect(missing_docs, reason = "the names are the contract's and say all there is to say")]
+#[expect(missing_docs, reason = "the names are defined by the contract and are self-explanatory")]
 pub struct StatsView {
     pub max_hp: Number,
     pub atk: Number,
@@ -199,40 +199,40 @@ pub struct StatsView {
     pub height: Number,
 }
 
-/// One skill of a pet, or the placeholder for one that was never used.
+/// A pet's skill, or a placeholder for one that has not been used yet.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct SkillView {
     /// Whether this is a placeholder.
     pub is_unknown: bool,
-    /// Instance id; sent even in a placeholder.
+    /// Instance id; also present in a placeholder.
     #[schema(value_type = NanoIdText)]
     pub id: NanoId,
     /// Data id.
     #[schema(value_type = String)]
     pub base_id: Arc<str>,
-    /// What kind.
+    /// Category of the skill.
     pub category: Category,
-    /// Its element.
+    /// Element of the skill.
     pub element: Element,
-    /// What the damage grows with.
+    /// Power, which scales the damage.
     pub power: u32,
-    /// Cost.
+    /// Rage cost.
     pub rage: u32,
-    /// Percent.
+    /// Accuracy, in percent.
     pub accuracy: u32,
-    /// Higher goes first.
+    /// Priority. Higher values go first.
     pub priority: i32,
-    /// Whom it aims at.
+    /// Target of the skill.
     pub target: super::engine::Target,
     /// Hits per use.
     pub multihit: Multihit,
-    /// Never misses.
+    /// Whether the skill never misses.
     pub sure_hit: bool,
-    /// Free words of the pack.
+    /// Free-form tags from the pack.
     #[schema(value_type = Vec<String>)]
     pub tag: Arc<[Arc<str>]>,
-    /// Own side only.
+    /// Only present for the viewer's own side.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<ModifierState>, nullable = false)]
     pub modifier_state: Option<Arc<ModifierState>>,
@@ -242,13 +242,13 @@ pub struct SkillView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(untagged)]
 pub enum Multihit {
-    /// Always this many.
+    /// A fixed number of hits.
     Fixed(u32),
-    /// Between these, both included.
+    /// A random number of hits in this inclusive range.
     Range([u32; 2]),
 }
 
-/// One mark on a pet or the battlefield.
+/// A mark on a pet or on the battlefield.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct MarkView {
@@ -258,36 +258,36 @@ pub struct MarkView {
     /// Data id.
     #[schema(value_type = String)]
     pub base_id: Arc<str>,
-    /// How many of it lie on top of each other.
+    /// Number of stacks.
     pub stack: u32,
-    /// Turns left; -1 has no limit.
+    /// Remaining turns; -1 means unlimited.
     pub duration: i32,
-    /// Whether it acts.
+    /// Whether the mark is in effect.
     pub is_active: bool,
-    /// How the mark behaves, in keys that the pack chooses.
-    // Those that clients know: contract 5.4.
+    /// Configuration of the mark, with keys defined by the pack.
+    // Contract 5.4 lists the keys that clients know.
     #[schema(value_type = Object)]
     pub config: Arc<Map<String, Value>>,
 }
 
-/// What changes values of a player, pet or skill at the moment.
+/// Modifiers currently applied to a player, pet or skill.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ModifierState {
-    /// The attributes that are changed, with what changes them.
-    // Their form: contract 5.4.
+    /// The modified attributes, each with its modifiers.
+    // Contract 5.4 defines their format.
     #[schema(value_type = Vec<Object>)]
     pub attributes: Vec<Value>,
-    /// Whether there are any.
+    /// Whether any modifier is applied.
     pub has_modifiers: bool,
 }
 
-/// A number that is written without a fraction when it has none, as JavaScript writes it.
+/// A number. As in JavaScript, whole numbers are written without a fractional part.
 #[derive(Clone, Copy, Debug, PartialEq, Deserialize, ToSchema)]
 #[serde(transparent)]
 pub struct Number(pub f64);
 
-/// Whole numbers up to here are exact in a float.
+/// Largest integer up to which an `f64` represents all integers exactly.
 const EXACT_MAX: f64 = 9_007_199_254_740_991.0;
 
 impl Serialize for Number {
@@ -300,29 +300,29 @@ impl Serialize for Number {
     }
 }
 
-/// What kind a skill is.
+/// Category of a skill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub enum Category {
-    /// Attack against defence.
+    /// Uses attack against defence.
     Physical,
-    /// Special attack against special defence.
+    /// Uses special attack against special defence.
     Special,
-    /// No damage.
+    /// Deals no damage.
     Status,
-    /// The strong one, listed last; uses the better of both attacks.
+    /// A powerful skill, listed last. Uses the higher of the two attack stats.
     Climax,
 }
 
 macro_rules! elements {
     ($($name:ident),* $(,)?) => {
-        /// An element of a pet or skill.
-        // Those that clients know: contract 5.4.
+        /// Element of a pet or skill.
+        // Contract 5.4 lists the elements that clients know.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
-        #[expect(missing_docs, reason = "names of the contract")]
+        #[expect(missing_docs, reason = "the names are defined by the contract")]
         pub enum Element { $($name),* }
 
         impl Element {
-            /// All of them, in the contract's order.
+            /// All elements, in the contract's order.
             pub const ALL: &'static [Self] = &[$(Self::$name),*];
         }
     };

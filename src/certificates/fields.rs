@@ -1,4 +1,4 @@
-//! What else than its signature is read from a server's certificate.
+//! Reads fields of a server's certificate, beyond signature verification.
 
 use std::time::Duration;
 
@@ -11,25 +11,25 @@ use x509_cert::der::{Decode, Tag, Tagged};
 const COMMON_NAME: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.4.3");
 const OTHER_NAMES: ObjectIdentifier = ObjectIdentifier::new_unwrap("2.5.29.17");
 
-/// The hash by which a password's proof is bound to this certificate (RFC 5929, section 4.1).
+/// Returns the `tls-server-end-point` channel binding hash of a certificate (RFC 5929, section 4.1).
 pub(crate) fn end_point(certificate: &[u8]) -> Option<Vec<u8>> {
     let parsed = Certificate::from_der(certificate).ok()?;
     Some(match parsed.signature_algorithm.oid.to_string().as_str() {
         // RSA and ECDSA with SHA-384, and with SHA-512.
         "1.2.840.113549.1.1.12" | "1.2.840.10045.4.3.3" => Sha384::digest(certificate).to_vec(),
         "1.2.840.113549.1.1.13" | "1.2.840.10045.4.3.4" => Sha512::digest(certificate).to_vec(),
-        // The same with SHA-256, and with MD5 and SHA-1, in whose place it stands.
+        // RSA and ECDSA with SHA-256, and with MD5 or SHA-1, for which the RFC substitutes SHA-256.
         "1.2.840.113549.1.1.11"
         | "1.2.840.10045.4.3.2"
         | "1.2.840.113549.1.1.4"
         | "1.2.840.113549.1.1.5"
         | "1.2.840.10045.4.1" => Sha256::digest(certificate).to_vec(),
-        // For others it isn't defined.
+        // The binding is undefined for other algorithms.
         _ => return None,
     })
 }
 
-/// Whether the certificate is valid at this time since 1970.
+/// Whether the certificate is valid at `now`, measured from the Unix epoch.
 pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
     Certificate::from_der(certificate).is_ok_and(|certificate| {
         let validity = certificate.tbs_certificate.validity;
@@ -38,7 +38,8 @@ pub(super) fn is_valid_at(certificate: &[u8], now: Duration) -> bool {
     })
 }
 
-/// Whether a certificate that has no other names is made out to this one, as old recipes do it.
+/// Whether the certificate has no subject alternative names and its common name matches `host`, as in legacy
+/// certificates.
 pub(super) fn is_called(certificate: &[u8], host: &str) -> bool {
     let Ok(certificate) = Certificate::from_der(certificate) else { return false };
     let body = certificate.tbs_certificate;
@@ -60,7 +61,7 @@ pub(super) fn is_called(certificate: &[u8], host: &str) -> bool {
     })
 }
 
-/// A star stands for the first part of a name.
+/// Matches a certificate name against a host. A wildcard matches the first label.
 fn fits(name: &str, host: &str) -> bool {
     match name.strip_prefix("*.") {
         Some(domain) => {

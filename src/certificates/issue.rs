@@ -1,7 +1,7 @@
-//! An authority of a cluster's own, and the certificates that it gives to nodes.
+//! Creates a cluster's own CA and issues node certificates from it.
 //!
-//! They have no end: a cluster that nobody looks after for years goes on. Whoever wants ends has an authority that renews
-//! certificates, and puts those in the place of ours.
+//! The certificates do not expire, so that an unattended cluster keeps running for years. To use expiring certificates,
+//! replace these with ones from a CA that renews them.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write as _};
@@ -16,25 +16,25 @@ use rcgen::{
 use super::{AUTHORITIES, CERTIFICATE, KEY};
 use crate::text;
 
-/// The authority's key.
+/// File name of the CA's private key.
 pub(crate) const AUTHORITY_KEY: &str = "ca.key";
-/// Largest key that is read.
+/// Maximum size of a key file.
 const KEY_BYTES_MAX: u64 = 64 * 1024;
 
-/// Why there are no new certificates.
+/// Error returned when certificates cannot be created.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum IssueError {
-    #[error("{} is there already: a cluster keeps its authority, and each node it vouches for", .0.display())]
+    #[error("{} already exists: replacing a cluster's CA would invalidate its node certificates", .0.display())]
     Founded(PathBuf),
-    #[error("{}: {why}; `serverv2 certs init` makes an authority", path.display())]
+    #[error("{}: {why}; run `serverv2 certs init` to create a CA", path.display())]
     NoAuthority { path: PathBuf, why: String },
     #[error("{}: {why}", path.display())]
     File { path: PathBuf, why: io::Error },
-    #[error("make a certificate: {0}")]
+    #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
 }
 
-/// Makes an authority in this folder.
+/// Creates a CA in this directory.
 pub(crate) fn found(folder: &Path) -> Result<(), IssueError> {
     for name in [AUTHORITIES, AUTHORITY_KEY] {
         let path = folder.join(name);
@@ -49,7 +49,8 @@ pub(crate) fn found(folder: &Path) -> Result<(), IssueError> {
     write(&folder.join(AUTHORITIES), &certificate.pem(), 0o644)
 }
 
-/// Makes a node's folder beside the authority: all that the node needs. One that is there gets new certificates.
+/// Creates a node's subdirectory next to the CA, with all the files that the node needs. An existing one gets new
+/// certificates.
 pub(crate) fn issue(folder: &Path, node: u64) -> Result<PathBuf, IssueError> {
     let read = |name| {
         let path = folder.join(name);
@@ -82,7 +83,7 @@ fn named(name: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
-    // By which RFC 5280 means: no end.
+    // In RFC 5280, this date means that the certificate does not expire.
     params.not_after = date_time_ymd(9999, 12, 31);
     params
 }
@@ -92,7 +93,7 @@ fn make(folder: &Path) -> Result<(), IssueError> {
     made.map_err(|why| IssueError::File { path: folder.to_owned(), why })
 }
 
-/// Whoever reads it meanwhile finds the former file or the new one, whole.
+/// Replaces a file atomically, so that readers see either the old or the new contents.
 fn write(path: &Path, text: &str, mode: u32) -> Result<(), IssueError> {
     let new = path.with_extension("new");
     let written = || -> io::Result<()> {

@@ -1,6 +1,6 @@
-//! The certificate of the port for players, where no proxy in front speaks TLS.
+//! TLS for the player port, for when no proxy terminates it.
 //!
-//! A folder holds it with its key, under the names of certbot or those of Kubernetes.
+//! The certificate and key are in one directory, with the file names used by certbot or by Kubernetes.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,22 +12,22 @@ use super::cryptography;
 use super::reread::{Made, Reread, certificates, end_of, key, wrong};
 use super::{CERTIFICATE, CertificateError, KEY};
 
-/// As certbot and Kubernetes call the two files.
+/// Certificate and key file names used by certbot and by Kubernetes.
 const NAMES: [(&str, &str); 2] = [("fullchain.pem", "privkey.pem"), (CERTIFICATE, KEY)];
-/// All that is spoken behind it.
+/// The only ALPN protocol offered.
 const HTTP: &[u8] = b"http/1.1";
 
-/// See the module's text.
+/// TLS acceptor for the player port, reloaded when its files change.
 pub(crate) struct PublicTls(Reread<TlsAcceptor>);
 
 impl PublicTls {
-    /// Reads the files.
+    /// Loads the certificate and key.
     pub(crate) fn open(folder: &Path) -> Result<Arc<Self>, CertificateError> {
         let files = NAMES.into_iter().flat_map(|(certificate, key)| [certificate, key]).collect();
         Ok(Arc::new(Self(Reread::open(folder, files, read)?)))
     }
 
-    /// By the files as they are now.
+    /// Returns an acceptor for the current files.
     pub(crate) fn now(&self) -> TlsAcceptor {
         self.0.now()
     }
@@ -37,7 +37,7 @@ fn read(folder: &Path) -> Result<Made<TlsAcceptor>, CertificateError> {
     let there = NAMES.into_iter().find(|(certificate, _)| folder.join(certificate).exists());
     let Some((certificate, secret)) = there else {
         let why =
-            "is not there, and neither is tls.crt; with its key it is privkey.pem, or tls.key";
+            "not found; expected either fullchain.pem with privkey.pem, or tls.crt with tls.key";
         return Err(wrong(folder, NAMES[0].0, &why));
     };
     let own = certificates(folder, certificate)?;
@@ -47,7 +47,7 @@ fn read(folder: &Path) -> Result<Made<TlsAcceptor>, CertificateError> {
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(own, key))
         .map_err(|error| {
-            wrong(folder, secret, &format!("it does not go with {certificate}: {error}"))
+            wrong(folder, secret, &format!("the key does not match {certificate}: {error}"))
         })?;
     config.alpn_protocols = vec![HTTP.to_vec()];
     Ok(Made { it: Arc::new(config).into(), until })

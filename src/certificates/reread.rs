@@ -1,7 +1,7 @@
-//! Something that is made of files, and made anew when they change.
+//! A value built from certificate files, and rebuilt when they change.
 //!
-//! They are looked at with each use, so that new ones need no restart. While they don't go together, as between the first and
-//! the last that is copied, what was made of the former ones still counts.
+//! The files are checked on every use, so new certificates need no restart. While they are inconsistent, for example
+//! partway through being copied, the previous value stays in use.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
@@ -18,22 +18,22 @@ use super::CertificateError;
 use crate::text;
 use crate::text::time::zulu;
 
-/// Largest of these files.
+/// Maximum size of one file.
 pub(crate) const FILE_BYTES_MAX: u64 = 1024 * 1024;
-/// An end that is so near is warned of.
+/// A warning is logged when a certificate expires within this time.
 const END_IS_NEAR: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// What was made, and until when it is good.
+/// A value built from the files, with the certificate's expiry time.
 #[derive(Clone)]
 pub(super) struct Made<T> {
     pub(super) it: T,
     pub(super) until: Duration,
 }
 
-/// When a file was last changed, and how large it is.
+/// Modification time and size of a file.
 type Stamp = Option<(SystemTime, u64)>;
 
-/// See the module's text.
+/// A value that is reloaded when its files change.
 pub(super) struct Reread<T> {
     folder: PathBuf,
     files: Vec<&'static str>,
@@ -42,7 +42,7 @@ pub(super) struct Reread<T> {
 }
 
 impl<T: Clone> Reread<T> {
-    /// Makes it for the first time.
+    /// Loads the initial value.
     pub(super) fn open(
         folder: &Path,
         files: Vec<&'static str>,
@@ -59,7 +59,7 @@ impl<T: Clone> Reread<T> {
         &self.folder
     }
 
-    /// By the files as they are now, if these go together.
+    /// Returns the value for the current files, or the previous one if they are invalid.
     pub(super) fn now(&self) -> T {
         let stamps = stamps(&self.folder, &self.files);
         let folder = self.folder.display();
@@ -67,11 +67,11 @@ impl<T: Clone> Reread<T> {
         if stamps != current.0 {
             match (self.make)(&self.folder) {
                 Ok(made) => {
-                    tracing::info!(%folder, "new certificates count from now on");
+                    tracing::info!(%folder, "reloaded certificates");
                     *current = (stamps, made);
                 }
                 Err(error) => {
-                    seldom!(warn, error; %error, "new certificates can't be used, the former ones still count");
+                    seldom!(warn, error; %error, "cannot use the new certificates; keeping the previous ones");
                 }
             }
         }
@@ -81,7 +81,7 @@ impl<T: Clone> Reread<T> {
         if until < now + END_IS_NEAR {
             let until = zulu(WallTime(u64::try_from(until.as_millis()).unwrap_or(u64::MAX)));
             seldom!(warn, until; until, %folder,
-                "a certificate ends soon: then nobody connects by it, until there is a new one");
+                "a certificate expires soon; connections will fail unless it is renewed");
         }
         it
     }
@@ -95,7 +95,7 @@ fn stamps(folder: &Path, files: &[&'static str]) -> Vec<Stamp> {
     files.iter().map(stamp).collect()
 }
 
-/// What is wrong with one of these files.
+/// Builds an error about one of the files.
 pub(super) fn wrong(folder: &Path, name: &str, why: &dyn Display) -> CertificateError {
     CertificateError { path: folder.join(name), why: why.to_string() }
 }
@@ -107,23 +107,23 @@ fn bytes(folder: &Path, name: &str) -> Result<Vec<u8>, CertificateError> {
     }
 }
 
-/// All certificates in a file, at least one.
+/// Reads all certificates in a file. There must be at least one.
 pub(super) fn certificates(
     folder: &Path,
     name: &str,
 ) -> Result<Vec<CertificateDer<'static>>, CertificateError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&bytes(folder, name)?).collect();
     let found = found.ok().filter(|found| !found.is_empty());
-    found.ok_or_else(|| wrong(folder, name, &"holds no certificate in PEM format"))
+    found.ok_or_else(|| wrong(folder, name, &"contains no certificate in PEM format"))
 }
 
-/// The key in a file.
+/// Reads the private key in a file.
 pub(super) fn key(folder: &Path, name: &str) -> Result<PrivateKeyDer<'static>, CertificateError> {
     PrivateKeyDer::from_pem_slice(&bytes(folder, name)?)
-        .map_err(|_| wrong(folder, name, &"holds no key in PEM format without a password"))
+        .map_err(|_| wrong(folder, name, &"contains no unencrypted key in PEM format"))
 }
 
-/// When a certificate ends.
+/// Returns a certificate's expiry time.
 pub(super) fn end_of(certificate: &CertificateDer<'_>) -> Duration {
     x509_cert::Certificate::from_der(certificate)
         .map_or(Duration::MAX, |it| it.tbs_certificate.validity.not_after.to_unix_duration())

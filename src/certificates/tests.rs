@@ -1,4 +1,4 @@
-//! Two nodes greet each other by certificates in real folders.
+//! Tests of TLS handshakes between two nodes, with certificates in real directories.
 
 use std::fs;
 
@@ -12,14 +12,14 @@ fn founded() -> tempfile::TempDir {
     folder
 }
 
-/// Connects two nodes and sends a word from one to the other.
+/// Connects two nodes and sends a message from one to the other.
 async fn greet(caller: &PeerTls, called: &PeerTls) -> Result<String, String> {
     let (near, far) = duplex(16 * 1024);
     let calling = async {
         let mut stream = caller.call(Box::new(near)).await?;
         stream.write_all(b"hello").await?;
         stream.flush().await?;
-        // Who was called says only now whether it takes the caller's certificate.
+        // In TLS 1.3, the client only learns on its first read whether the server accepted its certificate.
         stream.read_u8().await
     };
     let answering = async {
@@ -59,7 +59,7 @@ async fn new_certificates_count_once_they_go_together() {
     let new = issue::issue(theirs.path(), 1).unwrap();
     let former = PeerTls::open(&issue::issue(ours.path(), 3).unwrap(), true).unwrap();
     fs::copy(new.join(KEY), folder.join(KEY)).unwrap();
-    assert!(greet(&moving, &former).await.is_ok(), "the files don't go together yet");
+    assert!(greet(&moving, &former).await.is_ok(), "the files are still inconsistent");
     fs::copy(new.join(CERTIFICATE), folder.join(CERTIFICATE)).unwrap();
     fs::copy(new.join(AUTHORITIES), folder.join(AUTHORITIES)).unwrap();
     assert!(greet(&moving, &two).await.is_ok());
@@ -71,10 +71,10 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
     let folder = issue::issue(ours.path(), 1).unwrap();
     let other = issue::issue(ours.path(), 2).unwrap();
     for (name, text, said) in [
-        (KEY, fs::read_to_string(other.join(KEY)).unwrap(), "does not go with tls.crt"),
-        (KEY, String::new(), "holds no key"),
-        (CERTIFICATE, "hello".to_owned(), "holds no certificate"),
-        (AUTHORITIES, String::new(), "holds no certificate"),
+        (KEY, fs::read_to_string(other.join(KEY)).unwrap(), "does not match tls.crt"),
+        (KEY, String::new(), "contains no unencrypted key"),
+        (CERTIFICATE, "hello".to_owned(), "contains no certificate"),
+        (AUTHORITIES, String::new(), "contains no certificate"),
     ] {
         let path = folder.join(name);
         let right = fs::read(&path).unwrap();
@@ -83,5 +83,5 @@ fn what_is_wrong_with_a_file_is_said_with_its_name() {
         assert!(error.contains(said) && error.contains(name), "{error}");
         fs::write(&path, right).unwrap();
     }
-    assert!(issue::found(ours.path()).unwrap_err().to_string().contains("is there already"));
+    assert!(issue::found(ours.path()).unwrap_err().to_string().contains("already exists"));
 }

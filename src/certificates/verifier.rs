@@ -1,4 +1,4 @@
-//! Who a database or a mail relay is, as far as somebody wants to know.
+//! Verification of the certificates of databases and SMTP relays, with configurable strictness.
 
 use std::sync::Arc;
 
@@ -18,24 +18,24 @@ use tokio_rustls::rustls::{
 
 use super::fields;
 
-/// What is looked at.
+/// Level of certificate verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Check {
     Nothing,
-    /// Who vouches for it.
+    /// Verify the certificate against the trusted CAs.
     Authority,
-    /// That, and whether it is the host that was asked for.
+    /// Also verify the host name.
     Name,
-    /// The same, but of a certificate that is trusted as it is nothing more is asked.
+    /// Like `Name`, but accept a pinned certificate without further checks.
     NameUnlessOwn,
 }
 
-/// See the module's text.
+/// Verifier for the server certificates of external services.
 #[derive(Debug)]
 pub(crate) struct Verifier {
     provider: Arc<CryptoProvider>,
     authorities: Option<Arc<WebPkiServerVerifier>>,
-    /// Certificates that are trusted as they are: a server may have one that it has signed itself.
+    /// Pinned certificates, which are trusted directly. This allows self-signed server certificates.
     own: Vec<CertificateDer<'static>>,
     check: Check,
 }
@@ -77,7 +77,7 @@ impl ServerCertVerifier for Verifier {
             authorities.verify_server_cert(server, between, name, ocsp, now).map(|_| ())
         };
         match verified {
-            // The name comes last: all else is as it should be.
+            // The name is checked last, so all other checks have passed.
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) if self.check == Check::Authority

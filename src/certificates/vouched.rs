@@ -1,4 +1,4 @@
-//! Who is called is looked at as who calls is: an authority vouches for him, whatever he is named.
+//! Verifies server certificates like client certificates: against the CA, without a host name check.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{DigitallySignedStruct, Error, SignatureScheme};
 
-/// See the module's text.
+/// Adapter that verifies a peer's server certificate with the client certificate verifier.
 #[derive(Debug)]
 pub(super) struct Vouched(pub(super) Arc<dyn ClientCertVerifier>);
 

@@ -1,26 +1,25 @@
-//! What to do next, where the system has refused something.
+//! Advice to append to operating system errors.
 
 use std::io::{Error, ErrorKind};
 
-/// After an address could not be listened to, which this setting names.
+/// Returns advice for a failure to listen on the address in `setting`.
 pub(super) fn after_listen(error: &Error, setting: &str) -> String {
     match error.kind() {
         ErrorKind::AddrInUse => format!(
-            "another process listens there, perhaps another node (`ss -ltnp` names it): stop it, or set {setting} to a \
-             free one"
+            "another process, possibly another node, is listening there (see `ss -ltnp`): stop it, or set \
+             {setting} to a free port"
         ),
         ErrorKind::PermissionDenied => {
             format!(
-                "ports below 1024 need a right that this user lacks: set {setting} to a higher one"
+                "this user is not allowed to bind ports below 1024: set {setting} to a higher port"
             )
         }
         ErrorKind::AddrNotAvailable => {
-            format!("no interface of this machine has that address: correct {setting}")
+            format!("no interface on this host has that address: correct {setting}")
         }
         _ => format!("check {setting}"),
     }
 }
 
-/// After threads or signals could not be had.
-pub(super) const AFTER_LIMIT: &str = "the system gives no more of them to this user or container: raise its limits (`ulimit -u`, `ulimit -n`), then start \
-     it again";
+/// Advice for a failure to create threads or signal handlers.
+pub(super) const AFTER_LIMIT: &str = "this user or container has reached a system limit: raise its limits (`ulimit -u`, `ulimit -n`), then try again";

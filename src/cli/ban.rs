@@ -1,4 +1,4 @@
-//! `serverv2 ban …`: who may not play.
+//! `serverv2 ban …`: manages bans of players and networks.
 
 use std::time::Duration;
 
@@ -16,38 +16,38 @@ const WHOM: &str = "WHOM";
 const REASON: &str = "REASON";
 const FOR: &str = "FOR";
 
-/// The command.
+/// Defines the `ban` command.
 pub(super) fn command() -> Command {
     let whom = |name: &'static str, help: &'static str| {
         Arg::new(WHOM).value_name(name).required(true).allow_hyphen_values(true).help(help)
     };
-    let player = || whom("PLAYER", "The player's id, or a name that nobody else has.");
+    let player = || whom("PLAYER", "Player id, or a unique player name.");
     let network = || {
-        whom("NETWORK", "An address, or one and how many of its bits count, such as 192.0.2.0/24.")
+        whom("NETWORK", "IP address, or a network in CIDR notation such as 192.0.2.0/24.")
     };
     let reason = Arg::new(REASON)
         .long("reason")
         .value_name("TEXT")
         .default_value("")
         .hide_default_value(true)
-        .help("Why. The banned are told it, too.");
+        .help("Reason for the ban. It is also shown to the banned player.");
     let lasts = Arg::new(FOR)
         .long("for")
         .value_name("TIME")
         .value_parser(lasting)
-        .help("How long, such as 30m, 12h, 7d or 2w.\n[default: until the ban is lifted]");
+        .help("Duration of the ban, such as 30m, 12h, 7d or 2w.\n[default: until the ban is lifted]");
     let verb = |name: &'static str, about: &'static str, whom: Arg| {
         with_target(Command::new(name).about(about).arg(whom))
     };
     Command::new("ban")
-        .about("Keep players or networks out, and let them in again")
+        .about("Ban players or networks, and lift bans")
         .subcommand_required(true)
         .arg_required_else_help(true)
-        .subcommand(with_target(Command::new("list").about("List who is banned, and why")))
+        .subcommand(with_target(Command::new("list").about("List the active bans and their reasons")))
         .subcommand(
             verb(
                 "player",
-                "Ban a player: he is disconnected everywhere and loses his battle",
+                "Ban a player, which disconnects them on all nodes and forfeits their battle",
                 player(),
             )
             .args([lasts.clone(), reason.clone()]),
@@ -55,20 +55,20 @@ pub(super) fn command() -> Command {
         .subcommand(
             verb(
                 "network",
-                "Ban an address, or a whole network: nobody plays from there",
+                "Ban an IP address or a network",
                 network(),
             )
             .args([lasts, reason]),
         )
-        .subcommand(verb("lift-player", "Let a player play again", player()))
-        .subcommand(verb("lift-network", "Let a network play again", network()))
+        .subcommand(verb("lift-player", "Lift the ban on a player", player()))
+        .subcommand(verb("lift-network", "Lift the ban on a network", network()))
 }
 
-/// Seconds, from a number with its unit.
+/// Parses a number with a unit into seconds.
 fn lasting(text: &str) -> Result<u64, String> {
     let wrong = || {
         let most = BAN_LONGEST.as_secs() / 86_400;
-        format!("a number with its unit, such as 30m, 12h, 7d or 2w, at most {most}d")
+        format!("expected a number with a unit, such as 30m, 12h, 7d or 2w, of at most {most}d")
     };
     let unit = text.chars().last().ok_or_else(wrong)?;
     let seconds = match unit {
@@ -83,7 +83,7 @@ fn lasting(text: &str) -> Result<u64, String> {
     if Duration::from_secs(lasts) <= BAN_LONGEST { Ok(lasts) } else { Err(wrong()) }
 }
 
-/// Runs one of its verbs.
+/// Runs a `ban` subcommand.
 pub(super) async fn run(
     verb: &str,
     target: &Target,
@@ -112,7 +112,7 @@ pub(super) async fn run(
     Ok(())
 }
 
-/// Page after page.
+/// Fetches all pages of bans.
 async fn all(target: &Target) -> Result<Bans, ControlError> {
     let mut node = target.node().await?;
     let mut all = Bans { bans: Vec::new(), more: true };
@@ -131,7 +131,7 @@ async fn all(target: &Target) -> Result<Bans, ControlError> {
 
 fn listed(all: &Bans) -> String {
     if all.bans.is_empty() {
-        return "nobody is banned".to_owned();
+        return "no active bans".to_owned();
     }
     let rows = all.bans.iter().map(|ban| {
         [

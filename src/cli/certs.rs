@@ -1,4 +1,4 @@
-//! `serverv2 certs init|node`: certificates for the nodes of a small cluster. Needs no server.
+//! `serverv2 certs init|node`: creates certificates for the nodes of a small cluster. Does not need a running server.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -18,26 +18,26 @@ pub(super) fn command() -> Command {
             .value_name(DIR)
             .value_parser(value_parser!(PathBuf))
             .default_value("certs")
-            .help("The folder of the authority; keep it where no node is.")
+            .help("Directory of the CA. Do not keep it on a node.")
     };
     let nodes = Arg::new(NODE)
         .value_name(NODE)
         .num_args(1..)
         .required(true)
         .value_parser(value_parser!(u64).range(1..=u64::from(u32::MAX)))
-        .help("The ids of the nodes. One that has certificates gets new ones.");
+        .help("Node ids. A node that already has certificates gets new ones.");
     Command::new("certs")
-        .about("Make the certificates by which the nodes of a cluster know each other")
+        .about("Create the certificates with which the nodes of a cluster authenticate each other")
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(
             Command::new("init")
-                .about("Make an authority for a cluster, once")
+                .about("Create the cluster's CA (once per cluster)")
                 .args([dir(), json_flag()]),
         )
         .subcommand(
             Command::new("node")
-                .about("Make a folder for each node, to be copied there and named by PEER_CERTS")
+                .about("Create a certificate directory for each node, to copy there and set as PEER_CERTS")
                 .args([nodes, dir(), json_flag()]),
         )
 }
@@ -59,8 +59,8 @@ fn init(flags: &ArgMatches) -> Result<String, IssueError> {
     issue::found(&folder)?;
     let key = folder.join(AUTHORITY_KEY);
     Ok(format!(
-        "The authority is in {}. Whoever has {} can make nodes: keep it safe, and away from them.\n\
-         Next: serverv2 certs node 1 2 3",
+        "Created the CA in {}. Anyone with {} can issue node certificates: keep it safe, and do not copy it to \
+         the nodes.\nNext: serverv2 certs node 1 2 3",
         folder.display(),
         key.display(),
     ))
@@ -71,7 +71,7 @@ fn node(flags: &ArgMatches) -> Result<String, IssueError> {
     let mut lines = Vec::new();
     for node in flags.get_many::<u64>(NODE).into_iter().flatten() {
         let own = issue::issue(&folder, *node)?;
-        lines.push(format!("node {node}: copy {} there, and set PEER_CERTS to it", own.display()));
+        lines.push(format!("node {node}: copy {} to the node, and set PEER_CERTS to its path", own.display()));
     }
     Ok(lines.join("\n"))
 }

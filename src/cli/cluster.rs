@@ -1,6 +1,7 @@
-//! `serverv2 cluster …`: who is in the cluster, and how that is changed while it runs.
+//! `serverv2 cluster …`: shows and changes the membership of a running cluster.
 //!
-//! Each command may be given to any node, and given again: what is so already is a success that says so.
+//! Each command can be sent to any node and is idempotent: a change that is already in effect succeeds and reports
+//! that.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -16,7 +17,7 @@ use crate::control::{ChangeOrder, ClusterState};
 use crate::system::output::say;
 
 const NODE: &str = "NODE";
-/// What the node may take beyond the time that it was given.
+/// Extra time to wait for the node's response, beyond the timeout that it was given.
 const ANSWER_SLACK: Duration = Duration::from_secs(3);
 
 pub(super) fn command() -> Command {
@@ -25,55 +26,55 @@ pub(super) fn command() -> Command {
         Arg::new(NODE).value_name("ID").value_parser(id()).required(true).help(help)
     };
     Command::new("cluster")
-        .about("See who is in the cluster, let nodes join, vote and go, and switch on what a new version brings")
+        .about("Show and change the cluster's membership, and enable the features of a new version")
         .subcommand_required(true)
         .arg_required_else_help(true)
         .subcommand(with_target(
             Command::new("status")
-                .about("Show the members: who votes, who leads, who is there, and who is behind"),
+                .about("Show the members with their roles, liveness and replication progress"),
         ))
         .subcommand(with_target(
             Command::new("add")
                 .about(
-                    "Take a node in as a learner: it carries players and has no vote. Start it first, on an \
-                     empty folder and under a new id, with PEERS listing itself and some members",
+                    "Add a node as a learner, which serves players but does not vote. Start it first, with an \
+                     empty data directory, a new id, and PEERS listing itself and some members",
                 )
                 .arg(
                     Arg::new(NODE)
                         .value_name("ID=HOST:PORT")
                         .value_parser(newcomer)
                         .required(true)
-                        .help("The node's id, and where the members reach its port for peers."),
+                        .help("The node's id, and the address at which members can reach its peer port."),
                 ),
         ))
         .subcommand(with_target(
             Command::new("promote")
-                .about("Give a learner a vote, once it has the log")
+                .about("Promote a learner to voter, once it has caught up")
                 .arg(node("The learner.")),
         ))
         .subcommand(with_target(
             Command::new("demote")
-                .about("Take a voter's vote; it stays as a learner. A leader hands over first")
+                .about("Demote a voter to learner. A leader transfers leadership first")
                 .arg(node("The voter.")),
         ))
         .subcommand(with_target(
             Command::new("remove")
                 .about(
-                    "Take a node out for ever, dead or alive. Its clients go to other nodes; its id is never \
-                     used again. Drain it first, to be gentle",
+                    "Remove a live or dead node permanently. Its clients move to other nodes, and its id cannot \
+                     be reused. Drain it first for a graceful removal",
                 )
                 .arg(node("The member.")),
         ))
         .subcommand(with_target(
             Command::new("transfer-leader")
-                .about("Let another voter lead")
-                .arg(node("Which one; any, if it is not said.").required(false)),
+                .about("Transfer leadership to another voter")
+                .arg(node("The new leader. Any voter if omitted.").required(false)),
         ))
 }
 
-/// `4=host:port`.
+/// Parses a new member, such as `4=host:port`.
 fn newcomer(text: &str) -> Result<(u64, String), String> {
-    let wrong = || "it is written like 4=host:18102".to_owned();
+    let wrong = || "expected ID=HOST:PORT, such as 4=host:18102".to_owned();
     let (node, address) = text.split_once('=').ok_or_else(wrong)?;
     let node = node.parse::<u32>().ok().filter(|node| *node > 0).ok_or_else(wrong)?;
     let (host, port) = address.rsplit_once(':').ok_or_else(wrong)?;
@@ -98,7 +99,7 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         ("promote", Some((node, _))) => Change::Promote(node),
         ("demote", Some((node, _))) => Change::Demote(node),
         ("remove", Some((node, _))) => Change::Remove(node),
-        _ => unreachable!("a node is required, and these are all"),
+        _ => unreachable!("a node is required, and all subcommands are handled"),
     };
     operate::command(&full, flags, async |target: &Target, flags: &ArgMatches| {
         let timeout_ms = u64::try_from(target.timeout.as_millis()).unwrap_or(u64::MAX);
@@ -131,15 +132,15 @@ async fn status(target: &Target, flags: &ArgMatches) -> Result<(), ControlError>
     Ok(())
 }
 
-/// The state for people.
+/// Formats the cluster state for display.
 fn describe(ClusterState { view, waits_for }: &ClusterState) -> String {
-    // What is wrong stands first.
+    // List problems first.
     let mut text = String::new();
     for reason in waits_for {
-        text += &format!("node {} waits: {reason}\n", view.seen_by);
+        text += &format!("node {} is waiting: {reason}\n", view.seen_by);
     }
     text += &if view.members.is_empty() {
-        format!("node {} is in no cluster yet", view.seen_by)
+        format!("node {} has not joined a cluster yet", view.seen_by)
     } else {
         table(view)
     };
@@ -148,25 +149,25 @@ fn describe(ClusterState { view, waits_for }: &ClusterState) -> String {
 
 fn table(view: &MembersView) -> String {
     let leads = match view.leader {
-        Some(leader) => format!("node {leader} leads"),
-        None => "no node is known to lead".to_owned(),
+        Some(leader) => format!("node {leader} is the leader"),
+        None => "no known leader".to_owned(),
     };
     let mut text = format!(
-        "{leads} in term {}; {} entries are committed; behaviour level {}; seen by node {}\n",
+        "{leads} in term {}; {} entries committed; feature level {}; seen by node {}\n",
         view.term, view.committed, view.level, view.seen_by
     );
     if view.leader != Some(view.seen_by) {
         text +=
-            "The leader was not reached: what others have and when they were heard is not known.\n";
+            "The leader is unreachable, so the other members' log indexes and last contact times are unknown.\n";
     }
     if view.is_joint {
-        text += "A change of the voters is not finished: the next change finishes it.\n";
+        text += "A membership change is incomplete. The next change will complete it.\n";
     }
-    let heads = ["node", "role", "state", "level", "has", "heard", "peers at"];
+    let heads = ["node", "role", "state", "level", "has", "heard", "peer address"];
     text += &lines(heads, view.members.iter().map(|it| row(view, it)).collect());
     text += "\n";
     if !view.removed.is_empty() {
-        text += &format!("Removed, and not to be used again: {:?}\n", view.removed);
+        text += &format!("Removed ids, which cannot be reused: {:?}\n", view.removed);
     }
     text.trim_end().to_owned()
 }
@@ -179,7 +180,7 @@ fn row(view: &MembersView, member: &MemberView) -> [String; 7] {
         (false, _) => "learner",
     };
     let state = match (member.is_live, member.incarnation) {
-        // The log can't say that anybody has gone since.
+        // Without a leader, no node can be marked dead, so this state may be outdated.
         (true, _) if view.leader.is_none() && member.node != view.seen_by => "?",
         (true, _) => "live",
         (false, 0) => "new",
@@ -233,12 +234,10 @@ mod tests {
             members: vec![member(1, true, true, Some(0)), member(12, false, false, None)],
             removed: vec![2],
         };
-        let expected = "\
-node 1 leads in term 3; 1201 entries are committed; behaviour level 1; seen by node 1
-node  role     state  level  has   heard     peers at
-1     leader   live   1      1200  0 ms ago  game1:18102
-12    learner  gone   1      ?     ?         game12:18102
-Removed, and not to be used again: [2]";
+        let expected = "node 1 is the leader in term 3; 1201 entries committed; feature level 1; seen by node 1\nnode  role     \
+         state  level  has   heard     peer address\n1     leader   live   1      1200  0 ms ago  \
+         game1:18102\n12    learner  gone   1      ?     ?         game12:18102\nRemoved ids, which cannot be \
+         reused: [2]";
         assert_eq!(table(&view), expected);
     }
 }

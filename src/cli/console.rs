@@ -1,4 +1,4 @@
-//! `serverv2 console`: the way into the console, for whoever may use the node's folder.
+//! `serverv2 console`: prints a console login URL. Requires access to the node's data directory.
 
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};
 use hyper::Method;
@@ -15,21 +15,21 @@ const HOURS: &str = "HOURS";
 const NAME: &str = "NAME";
 
 pub(super) fn command() -> Command {
-    Command::new("console").about("Print an address that opens the console in a browser").args([
+    Command::new("console").about("Print a URL that opens the console in a browser").args([
         Arg::new(READ_ONLY)
             .long("read-only")
             .action(ArgAction::SetTrue)
-            .help("For looking only: whoever has the address can change nothing."),
+            .help("Grant read-only access."),
         Arg::new(HOURS)
             .long("hours")
             .value_name("NUMBER")
             .value_parser(value_parser!(u64).range(1..=8_760))
             .default_value("12")
-            .help("How long the address is good."),
+            .help("Number of hours for which the URL is valid."),
         Arg::new(NAME)
             .long("name")
             .value_name("TEXT")
-            .help("Whom it is for: stands in the log beside what he does.\n[default: the user of this shell]"),
+            .help("User name, which is logged with each of their actions.\n[default: the user of this shell]"),
     ])
 }
 
@@ -44,7 +44,7 @@ pub(super) async fn console(target: &Target, flags: &ArgMatches) -> Result<(), C
         say(&serde_json::json!({"url": pass.url, "until": pass.until}).to_string());
     } else {
         say(&format!(
-            "{}\nopens the console until {}. Whoever has this address gets in; it is good at every node",
+            "{}\nopens the console until {}. Anyone with this URL has access, on every node",
             pass.url, pass.until
         ));
     }

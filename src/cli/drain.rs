@@ -1,4 +1,4 @@
-//! `serverv2 drain`: a node makes way and ends, and this waits for it.
+//! `serverv2 drain`: drains a node and waits for it to exit.
 
 use std::time::Duration;
 
@@ -11,14 +11,15 @@ use crate::control::client::{ControlError, Node};
 use crate::control::{ClusterState, NodeState};
 use crate::system::output::complain;
 
-/// Pause between two looks at a node that drains.
+/// Interval between polls of a draining node.
 const LOOK_PERIOD: Duration = Duration::from_millis(200);
-/// Time for an answer to a look.
+/// Timeout for one poll.
 const LOOK_PATIENCE: Duration = Duration::from_secs(2);
 
 pub(super) fn command() -> Command {
     Command::new("drain").about(
-        "Let a node make way and end, like SIGTERM: not ready, lead handed over, clients sent elsewhere",
+        "Drain a node and stop it, like SIGTERM: it reports not ready, transfers leadership and moves its clients \
+         to other nodes",
     )
 }
 
@@ -28,11 +29,11 @@ pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), Con
     let mut node = target.node().await?;
     let state: NodeState = node.ask(Method::POST, "/v1/drain", &(), target.timeout).await?;
     told(flags, &format!("node {} (process {}) is draining", state.node, state.pid));
-    // A connection of its own, since the node closes none before its end.
+    // Poll on a separate connection. The node keeps the first one open until it exits.
     let watching = async {
         match target.node().await {
             Ok(looking) => follow(flags, looking, state.clone()).await,
-            // It has ended so far that nobody listens any more.
+            // The node has already stopped listening.
             Err(_) => std::future::pending().await,
         }
     };
@@ -44,19 +45,19 @@ pub(super) async fn drain(target: &Target, flags: &ArgMatches) -> Result<(), Con
     };
     if timeout_at(deadline, ended).await.is_err() {
         return Err(ControlError::Broken(format!(
-            "node {} is still making way after {} s, and goes on with it. Wait longer (--timeout), or end it with \
-             `kill -9 {}`: nothing that was acknowledged is lost",
+            "node {} is still draining after {} s, and will continue. Wait longer (--timeout), or stop it with \
+             `kill -9 {}`: no acknowledged data is lost",
             state.node,
             target.timeout.as_secs(),
             state.pid
         )));
     }
-    told(flags, &format!("node {} has ended", state.node));
+    told(flags, &format!("node {} has exited", state.node));
     Ok(())
 }
 
-/// Says what it means if too few voters are left to decide anything. It is done all the same: a whole cluster is stopped
-/// that way, too.
+/// Warns if the remaining voters would not form a quorum. The drain proceeds anyway, because this is also how a whole
+/// cluster is stopped.
 async fn warn(target: &Target) {
     let Ok(mut node) = target.node().await else { return };
     let own = node.ask::<NodeState>(Method::GET, "/v1/node", &(), LOOK_PATIENCE).await;
@@ -70,13 +71,13 @@ async fn warn(target: &Target) {
     });
     if all > 1 && left <= all / 2 {
         complain(&format!(
-            "serverv2 drain: {left} of {all} voters are left then, which is no majority: battles stand still until another \
-             one is started"
+            "serverv2 drain: only {left} of {all} voters will remain, which is not a quorum: battles will stall \
+             until another voter is started"
         ));
     }
 }
 
-/// Tells what changes, for ever: the end is seen elsewhere.
+/// Prints changes in the node's state. Never returns, because the caller detects the exit.
 async fn follow(flags: &ArgMatches, mut node: Node, mut last: NodeState) {
     loop {
         sleep(LOOK_PERIOD).await;
@@ -88,13 +89,13 @@ async fn follow(flags: &ArgMatches, mut node: Node, mut last: NodeState) {
             told(
                 flags,
                 &match now.leader {
-                    Some(leader) => format!("node {leader} leads"),
-                    None => "no node leads".to_owned(),
+                    Some(leader) => format!("node {leader} is the leader"),
+                    None => "there is no leader".to_owned(),
                 },
             );
         }
         if now.sockets != last.sockets {
-            told(flags, &format!("{} clients are left", now.sockets));
+            told(flags, &format!("{} clients remaining", now.sockets));
         }
         last = now;
     }

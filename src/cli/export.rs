@@ -1,4 +1,4 @@
-//! `serverv2 battle export`: a battle by a studio's own rules goes home with their author.
+//! `serverv2 battle export`: exports a scripted battle, so that the rules' author can replay it.
 
 use std::path::PathBuf;
 
@@ -13,20 +13,20 @@ use crate::system::output::say;
 
 const OUTPUT: &str = "OUTPUT";
 
-/// The command; `id` says which battle.
+/// Defines the `export` command. `id` is the argument that selects the battle.
 pub(super) fn command(id: Arg) -> Command {
     let output = Arg::new(OUTPUT)
         .long("output")
         .short('o')
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .help("Where to write it.\n[default: the battle's id with .json]");
+        .help("Output file.\n[default: the battle's id with .json]");
     Command::new("export")
-        .about("Take home a battle by a studio's own rules, for `serverv2 rules replay`")
+        .about("Export a scripted battle for `serverv2 rules replay`")
         .args([id, output])
 }
 
-/// Writes the file from which an author plays a battle again.
+/// Writes the battle's replay file.
 pub(super) async fn run(
     target: &Target,
     flags: &ArgMatches,
@@ -39,12 +39,13 @@ pub(super) async fn run(
         {
             let room = battle["roomId"].as_str().unwrap_or("ROOM");
             return Err(ControlError::Broken(format!(
-                "this battle is in the data folder of the node that ended it, as failed-battles/{room}.json: {why}"
+                "this battle is stored as failed-battles/{room}.json in the data directory of the node that ended \
+                 it: {why}"
             )));
         }
         return Err(ControlError::Broken(
-            "only a battle by a studio's own rules that has ended can be taken home; this one was played by the \
-             built-in rules, still runs, or was not kept"
+            "only finished scripted battles can be exported; this one used the built-in rules, is still running, \
+             or was not stored"
                 .to_owned(),
         ));
     };
@@ -52,8 +53,8 @@ pub(super) async fn run(
     let file = flags.get_one::<PathBuf>(OUTPUT).cloned();
     let file = file.unwrap_or_else(|| PathBuf::from(format!("{id}.json")));
     let written = std::fs::write(&file, format!("{record}\n"));
-    written.map_err(|error| ControlError::Broken(format!("write {}: {error}", file.display())))?;
+    written.map_err(|error| ControlError::Broken(format!("cannot write {}: {error}", file.display())))?;
     let file = file.display();
-    say(&format!("written to {file}\nserverv2 rules replay {file} --rules DIR steps through it"));
+    say(&format!("written to {file}\nstep through it with: serverv2 rules replay {file} --rules DIR"));
     Ok(())
 }
