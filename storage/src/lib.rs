@@ -1,37 +1,35 @@
-//! Durability: bytes on this node's disk, and when they are really there.
+//! Durable local storage for a node.
 //!
-//! This crate keeps a Raft log, a vote, snapshots and records. It knows **bytes, not meanings**: what an
-//! entry says is the business of its caller, who hands in types that can turn themselves into bytes
-//! ([`Record`]).
+//! This crate stores a Raft log, a vote, snapshots and records. It treats them as **opaque bytes**: the caller defines
+//! their meaning, and supplies types that can encode themselves ([`Record`]).
 //!
-//! What it promises:
-//! * Something is called durable only after `fdatasync` of the file that holds it.
-//! * Votes, appends, truncations and purges reach the disk in the order in which they were asked
-//!   for: one writer thread drains one queue (`durable.rs`).
-//! * A folder belongs to one node and one format for ever; another one is refused with a text that
-//!   says why ([`Folder`]).
-//! * Damage is detected by checksums and said; damaged bytes are never handed out, and neither is what is
-//!   left when a part was lost (`wal.rs`, `witness.rs`, `records.rs`). What can't be noticed: a disk that
-//!   confirmed a sync, lost the end of the log, and lost the witness of that last second too.
+//! Guarantees:
+//! * A write is reported as durable only after `fdatasync` of the file that holds it.
+//! * Votes, appends, truncations and purges reach the disk in the order in which they were requested: one writer thread
+//!   drains one queue (`durable.rs`).
+//! * A data directory is bound to one node and records its format. One of another node or of an unsupported format is
+//!   rejected with an explanation ([`Folder`]).
+//! * Corruption is detected by checksums and reported. Corrupt data is never returned, nor is the remainder after a
+//!   partial loss (`wal.rs`, `witness.rs`, `records.rs`). One case cannot be detected: a disk that confirms a sync,
+//!   then loses both the end of the Raft log and the last second's update of the high-water mark.
 //!
-//! What it refuses: retrying after a failed `fsync` (the kernel may have dropped the dirty pages, so
-//! a second one that succeeds proves nothing). The first error is the last: every waiter is told,
-//! and the node has to be started again.
+//! A failed `fsync` is never retried: the kernel may have dropped the dirty pages, so a successful retry proves
+//! nothing. The first error is fatal. Every waiter receives it, and the node must be restarted.
 //!
-//! The layout of a data folder:
+//! Layout of a data directory:
 //!
 //! ```text
-//! header      format, folder id, node id, checksum (text)
+//! header      format, directory id, node id, checksum (text)
 //! lock        held exclusively by the running process
-//! wal/        the log: `<number>.wal`, written at their end only, and `spare`, one that is used again
-//! records/    sled: a table of records for each generation, one of which is valid
-//! witness     how far the log was at least
-//! unfinished  what a tool has begun with the folder and not finished; else not there
+//! wal/        the Raft log: append-only `<number>.wal` files, and `spare`, a file kept for reuse
+//! records/    sled: one table of records per generation, one of which is active
+//! witness     high-water mark of the Raft log
+//! unfinished  marker of an offline operation; exists only until the operation finishes
 //! snapshots/  <position>-<number>.snap files and `current`, which names the valid one
-//! control.sock, jwt-secret   not of this crate
+//! control.sock, jwt-secret   not managed by this crate
 //! ```
 //!
-//! This is format 2. In format 1 the log was a sled database, `log/`; the first start makes files of it (`former.rs`).
+//! This is format 2. In format 1 the Raft log was a sled database in `log/`. The first start migrates it (`former.rs`).
 
 mod database;
 mod durable;

@@ -1,27 +1,27 @@
-//! The newest entries of the log in memory: what replication and the applier read almost always.
+//! In-memory cache of the newest Raft log entries, which serves almost all reads for replication and applying.
 //!
-//! An entry is readable from the moment it was appended, so one that is not durable yet is never
-//! forgotten; durable ones leave, oldest first, beyond [`CACHE_ENTRIES_MAX`] or [`CACHE_BYTES_MAX`].
+//! An entry is readable as soon as it is appended, so entries that are not yet durable are never evicted. Durable
+//! entries are evicted oldest first, beyond [`CACHE_ENTRIES_MAX`] or [`CACHE_BYTES_MAX`].
 
 use std::collections::VecDeque;
 use std::ops::Range;
 
-/// Durable entries kept; older ones are read from the disk.
+/// Maximum number of durable entries to cache. Older ones are read from disk.
 pub(crate) const CACHE_ENTRIES_MAX: usize = 100_000;
-/// Their encoded bytes in all; older ones are read from the disk.
+/// Maximum total encoded size of the cached entries. Older ones are read from disk.
 pub(crate) const CACHE_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// Tells an entry from another one that takes its index after a truncation.
+/// Distinguishes an entry from another that reuses its index after a truncation.
 pub(crate) type Stamp = u64;
 
 struct Cached<R> {
     record: R,
     stamp: Stamp,
-    /// Encoded size, known when it is durable.
+    /// Encoded size, set once the entry is durable.
     durable_bytes: Option<usize>,
 }
 
-/// A gapless run of entries that ends with the last one.
+/// A contiguous run of entries that ends with the last entry of the log.
 pub(crate) struct Cache<R> {
     entries: VecDeque<Cached<R>>,
     first: u64,
@@ -32,28 +32,28 @@ pub(crate) struct Cache<R> {
 }
 
 impl<R: Clone> Cache<R> {
-    /// An empty one of a log whose next index is `next`.
+    /// Creates an empty cache for a log whose next index is `next`.
     pub(crate) fn new(next: u64, entries_max: usize, bytes_max: usize) -> Self {
         Self { entries: VecDeque::new(), first: next, bytes: 0, stamps: 0, entries_max, bytes_max }
     }
 
-    /// The range of indexes that can be read here.
+    /// Returns the range of cached indexes.
     pub(crate) fn range(&self) -> Range<u64> {
         self.first..self.first + self.entries.len() as u64
     }
 
-    /// Adds an entry that is not durable yet; its index follows the last one.
+    /// Adds an entry that is not yet durable. Its index must follow the last one.
     pub(crate) fn push(&mut self, index: u64, record: R) -> Stamp {
         if self.entries.is_empty() {
             self.first = index;
         }
-        debug_assert_eq!(index, self.range().end, "the log has no hole");
+        debug_assert_eq!(index, self.range().end, "the log has no gaps");
         self.stamps += 1;
         self.entries.push_back(Cached { record, stamp: self.stamps, durable_bytes: None });
         self.stamps
     }
 
-    /// Puts a durable entry in front; false when it does not fit any more.
+    /// Prepends a durable entry. Returns false if the cache is full.
     pub(crate) fn push_older(&mut self, index: u64, record: R, bytes: usize) -> bool {
         if self.entries.len() >= self.entries_max || self.bytes + bytes > self.bytes_max {
             return false;
@@ -64,7 +64,7 @@ impl<R: Clone> Cache<R> {
         true
     }
 
-    /// An entry is durable, unless another one has taken its index.
+    /// Marks an entry as durable, unless another entry has replaced it.
     pub(crate) fn set_durable(&mut self, index: u64, stamp: Stamp, bytes: usize) {
         let Some(at) = index.checked_sub(self.first) else { return };
         let Some(cached) = self.entries.get_mut(at as usize) else { return };
@@ -74,7 +74,7 @@ impl<R: Clone> Cache<R> {
         }
     }
 
-    /// Forgets the oldest durable entries beyond the bounds.
+    /// Evicts the oldest durable entries until the cache is within its limits.
     pub(crate) fn evict(&mut self) {
         while self.entries.len() > self.entries_max || self.bytes > self.bytes_max {
             let Some(bytes) = self.entries.front().and_then(|oldest| oldest.durable_bytes) else {
@@ -86,7 +86,7 @@ impl<R: Clone> Cache<R> {
         }
     }
 
-    /// Removes entries from this index on.
+    /// Removes the entries from this index onwards.
     pub(crate) fn truncate_from(&mut self, index: u64) {
         while self.range().end > index {
             let Some(removed) = self.entries.pop_back() else { return };
@@ -94,7 +94,7 @@ impl<R: Clone> Cache<R> {
         }
     }
 
-    /// Removes entries up to and with this index.
+    /// Removes the entries up to and including this index.
     pub(crate) fn purge(&mut self, upto: u64) {
         while self.first <= upto {
             let Some(removed) = self.entries.pop_front() else { return };
@@ -103,7 +103,7 @@ impl<R: Clone> Cache<R> {
         }
     }
 
-    /// The entries in a range that are here, with their sizes as far as known.
+    /// Returns the cached entries in a range, with their sizes, or 0 if not yet known.
     pub(crate) fn read(&self, range: Range<u64>) -> impl Iterator<Item = (&R, usize)> {
         let here = self.range();
         let start = range.start.clamp(here.start, here.end) - self.first;
@@ -131,7 +131,7 @@ mod tests {
         cache.set_durable(5, stamps[0], 10);
         cache.set_durable(7, stamps[2], 10);
         cache.evict();
-        assert_eq!(here(&cache), [6, 7, 8, 9], "6 is not durable and keeps the rest");
+        assert_eq!(here(&cache), [6, 7, 8, 9], "6 is not durable, which blocks eviction");
         cache.set_durable(6, stamps[1], 10);
         cache.evict();
         assert_eq!(here(&cache), [8, 9]);
@@ -172,7 +172,7 @@ mod tests {
         assert_eq!(here(&cache), [6, 7]);
         assert_eq!(cache.read(0..3).count(), 0);
         assert_eq!(cache.read(9..12).count(), 0);
-        #[expect(clippy::reversed_empty_ranges, reason = "a caller may ask for it")]
+        #[expect(clippy::reversed_empty_ranges, reason = "a caller may pass such a range")]
         let reversed = cache.read(7..6).count();
         assert_eq!(reversed, 0);
         assert_eq!(cache.read(0..7).count(), 1);

@@ -1,11 +1,10 @@
-//! The Raft log of one node: entries, the vote, how far it is committed, how far it is purged.
+//! A node's Raft log store: entries, the vote, and the committed and purged positions.
 //!
-//! Reading and writing are apart. What is asked for takes effect for readers at once, in memory;
-//! the writer thread brings it to the disk in the same order. Only appends and votes have waiters
-//! that learn of durability; truncating, purging and saving the committed position return at once.
-//! That is safe: each of them leaves a state that is also right if it is found undone after a crash.
+//! Reads do not wait for writes. A change is visible to readers immediately, in memory, and the writer thread persists
+//! changes in the same order. Only appends and votes have durability callbacks. Truncating, purging and saving the
+//! committed position return immediately. This is safe because the state is also correct if a crash loses any of them.
 //!
-//! The vote that readers see is the last durable one, never one that is on its way.
+//! Readers see the last durable vote, never one that is still being written.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,24 +19,24 @@ use crate::histogram::{Durations, Sizes};
 use crate::log_cache::{CACHE_BYTES_MAX, CACHE_ENTRIES_MAX, Cache, Stamp};
 use crate::wal::{self, Places, Reader, Wal};
 
-/// An entry of the log, of which this crate knows only how it becomes bytes.
+/// A Raft log entry, which this crate only encodes and decodes.
 pub trait Record: Clone + Send + Sync + Sized + 'static {
-    /// Its place in the log.
+    /// Returns the entry's index in the log.
     fn index(&self) -> u64;
 
-    /// Its bytes. Runs on the writer thread; an error stops the store.
+    /// Encodes the entry. Runs on the writer thread. An error stops the store.
     fn encode(&self) -> Result<Vec<u8>, String>;
 
-    /// The entry of these bytes. Never panics; an error means that they are not what was written.
+    /// Decodes an entry. Must not panic. An error means that the bytes are corrupt.
     fn decode(bytes: &[u8]) -> Result<Self, String>;
 }
 
-/// How far the log is gone.
+/// The position up to which the log has been purged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Purged {
-    /// The last index that is gone.
+    /// The last purged index.
     pub index: u64,
-    /// What the caller wants to know about it.
+    /// The caller's metadata for that entry.
     pub about: Vec<u8>,
 }
 
@@ -45,7 +44,7 @@ struct State<R> {
     vote: Option<Vec<u8>>,
     committed: Option<Vec<u8>>,
     purged: Option<Purged>,
-    /// Indexes that can be read.
+    /// The readable indexes.
     range: Range<u64>,
     cache: Cache<R>,
 }
@@ -58,27 +57,27 @@ enum Write<R> {
     Committed(Vec<u8>),
 }
 
-/// An open log. One for each folder; shared by reference.
+/// An open Raft log. There is one per data directory, shared by reference.
 pub struct LogStore<R> {
     state: Arc<Mutex<State<R>>>,
-    // Held while a change is made in memory and queued: the order in memory is the order on the
-    // disk. Not the lock of `state`, which the writer needs to make room in the queue.
+    // Held while a change is applied in memory and queued, so that the order on disk matches the order in memory. It is
+    // separate from the lock of `state`, which the writer needs in order to drain the queue.
     order: Mutex<()>,
     reader: Arc<Reader>,
     syncs: Arc<Durations>,
     sizes: Arc<Sizes>,
     boots: u64,
-    // Last: its drop writes what is queued, with the rest still there.
+    // Must be the last field: dropping it commits the queued writes.
     durable: Durable<Write<R>>,
 }
 
 impl<R: Record> LogStore<R> {
-    /// Opens the log of a folder, checks it, and counts this opening durably.
+    /// Opens and verifies a data directory's Raft log, and durably increments its boot count.
     pub fn open(folder: &mut Folder) -> Result<Self, StorageError> {
         Self::open_after(folder, 0)
     }
 
-    /// The same for a folder that takes the place of one that was opened so often.
+    /// Like [`Self::open`], for a directory that replaces one whose boot count was `boots`.
     pub fn open_after(folder: &mut Folder, boots: u64) -> Result<Self, StorageError> {
         Self::open_with(folder, boots, CACHE_ENTRIES_MAX, CACHE_BYTES_MAX)
     }
@@ -117,59 +116,58 @@ impl<R: Record> LogStore<R> {
         Ok(Self { state, order, reader, syncs, sizes, boots, durable })
     }
 
-    /// How often this folder was opened, this time included.
+    /// Returns the number of times that this directory has been opened, including this one.
     pub fn boots(&self) -> u64 {
         self.boots
     }
 
-    /// How long each commit of the writer waited for the disk, by this process.
+    /// Returns the histogram of this process's sync durations, one per commit of the writer.
     pub fn syncs(&self) -> &Arc<Durations> {
         &self.syncs
     }
 
-    /// How large each entry is that this process has made durable, encoded.
+    /// Returns the histogram of the encoded sizes of the entries that this process has made durable.
     pub fn sizes(&self) -> &Arc<Sizes> {
         &self.sizes
     }
 
-    /// The error that stopped the writer.
+    /// Returns the error that stopped the writer, if any.
     pub fn failed(&self) -> Option<StorageError> {
         self.durable.failed()
     }
 
-    /// The last durable vote.
+    /// Returns the last durable vote.
     pub fn vote(&self) -> Option<Vec<u8>> {
         self.state.lock().vote.clone()
     }
 
-    /// Saves a vote; `done` says when it is durable.
+    /// Saves a vote. `done` is called once it is durable.
     pub fn save_vote(&self, vote: Vec<u8>, done: Done) -> Result<(), StorageError> {
         self.durable.push(Write::Vote(vote), Some(done))
     }
 
-    /// The committed position saved last.
+    /// Returns the last saved committed position.
     pub fn committed(&self) -> Option<Vec<u8>> {
         self.state.lock().committed.clone()
     }
 
-    /// Saves the committed position, some time soon and never before the entries appended until now.
+    /// Saves the committed position lazily. It never becomes durable before the entries appended so far.
     pub fn save_committed(&self, committed: Vec<u8>) -> Result<(), StorageError> {
         self.state.lock().committed = Some(committed.clone());
         self.durable.set_lazy(Write::Committed(committed))
     }
 
-    /// How far the log is gone.
+    /// Returns the position up to which the log has been purged.
     pub fn purged(&self) -> Option<Purged> {
         self.state.lock().purged.clone()
     }
 
-    /// The indexes that can be read.
+    /// Returns the readable indexes.
     pub fn range(&self) -> Range<u64> {
         self.state.lock().range.clone()
     }
 
-    /// Appends entries, each following the one before. They can be read when this returns; `done`
-    /// says when they are durable.
+    /// Appends consecutive entries. They are readable when this returns, and `done` is called once they are durable.
     pub fn append(&self, records: Vec<R>, done: Done) -> Result<(), StorageError> {
         let _order = self.order.lock();
         let mut state = self.state.lock();
@@ -180,7 +178,7 @@ impl<R: Record> LogStore<R> {
             if index < state.range.start || (!empty && index != state.range.end) {
                 let range = &state.range;
                 return Err(StorageError::Stopped(format!(
-                    "entry {index} leaves a hole in {range:?}"
+                    "entry {index} would leave a gap after {range:?}"
                 )));
             }
             if empty {
@@ -193,7 +191,7 @@ impl<R: Record> LogStore<R> {
         self.durable.push(Write::Append(stamped), Some(done))
     }
 
-    /// Removes the entries from this index on.
+    /// Removes the entries from this index onwards.
     pub fn truncate_from(&self, index: u64) -> Result<(), StorageError> {
         let _order = self.order.lock();
         let mut state = self.state.lock();
@@ -203,7 +201,7 @@ impl<R: Record> LogStore<R> {
         self.durable.push(Write::TruncateFrom(index), None)
     }
 
-    /// Removes the entries up to and with a position, which may lie beyond the last one.
+    /// Removes the entries up to and including a position, which may be beyond the last entry.
     pub fn purge(&self, purged: Purged) -> Result<(), StorageError> {
         let _order = self.order.lock();
         let mut state = self.state.lock();
@@ -218,8 +216,8 @@ impl<R: Record> LogStore<R> {
         self.durable.push(Write::Purge(purged), None)
     }
 
-    /// The entries of a range that the log contains, in order. Stops early, but not before the first
-    /// one, when their bytes exceed `bytes_max`.
+    /// Returns the log's entries in a range, in order. Stops early once their size exceeds `bytes_max`, but always
+    /// returns the first.
     pub fn read(&self, range: Range<u64>, bytes_max: usize) -> Result<Vec<R>, StorageError> {
         let state = self.state.lock();
         let start = range.start.max(state.range.start);
@@ -263,7 +261,7 @@ impl<R: Record> LogStore<R> {
         Ok((decode(index, &bytes)?, bytes.len()))
     }
 
-    /// Another entry may have taken the place of one that could not be read.
+    /// Retries a failed read, because another entry may have replaced the one that could not be read.
     fn read_again(&self, index: u64) -> Result<(R, usize), StorageError> {
         let state = self.state.lock();
         let cached = state.cache.read(index..index + 1).next();
@@ -275,7 +273,7 @@ impl<R: Record> LogStore<R> {
     }
 }
 
-/// The log of a folder; one of a former format becomes one of today.
+/// Opens or creates a data directory's WAL, first migrating an older format.
 fn open_wal(folder: &mut Folder) -> Result<Wal, StorageError> {
     if folder.is_new() {
         return Wal::create(folder, wal::State::default(), Places::default());
@@ -284,7 +282,7 @@ fn open_wal(folder: &mut Folder) -> Result<Wal, StorageError> {
     Wal::open(folder)
 }
 
-/// The writer thread's side.
+/// The writer thread's state.
 struct LogWriter<R> {
     wal: Wal,
     state: Arc<Mutex<State<R>>>,
@@ -335,20 +333,20 @@ impl<R: Record> Disk for LogWriter<R> {
     }
 
     fn close(&mut self) {
-        // Not needed: whoever died does not do it either. It leaves less to chance.
+        // Best effort: a crash skips this too, but a current high-water mark detects more data loss.
         if let Err(error) = self.wal.sync_witness() {
-            tracing::warn!(%error, "the witness of the log is not synced");
+            tracing::warn!(%error, "failed to sync the Raft log's high-water mark");
         }
     }
 }
 
 fn decode<R: Record>(index: u64, bytes: &[u8]) -> Result<R, StorageError> {
     let record = R::decode(bytes)
-        .map_err(|why| StorageError::Corrupt(format!("entry {index} can't be read: {why}")))?;
+        .map_err(|why| StorageError::Corrupt(format!("cannot decode entry {index}: {why}")))?;
     if record.index() == index {
         Ok(record)
     } else {
-        Err(StorageError::Corrupt(format!("entry {index} says it is {}", record.index())))
+        Err(StorageError::Corrupt(format!("entry {index} contains index {}", record.index())))
     }
 }
 

@@ -1,43 +1,43 @@
-//! Cuts a value into pieces of at most 4 KiB and puts it together again.
+//! Splits a value into pieces of at most 4 KiB, and joins them again.
 //!
-//! sled writes a page that outgrows its limit into a file of its own, which it never syncs; values of
-//! 24 KiB were seen to end there. Small pieces keep every page far below that limit.
+//! sled writes a page that exceeds its size limit to a separate file, which it never syncs. This has been observed with
+//! values of 24 KiB. Small pieces keep every page far below that limit.
 //!
-//! The first piece starts with the value's length and checksum, so a value of which only some pieces
-//! reached the disk is recognised, and so is one whose bytes changed. The checksum may go on from
-//! another value's (its *link*): then a value is also recognised that is not the one that followed.
+//! The first piece starts with the value's length and checksum, which detects both a partially written value and a
+//! corrupt one. The checksum can be chained to the previous value's checksum (its *link*), which also detects a value
+//! that is out of sequence.
 
-/// Bytes of one stored piece, its head included.
+/// Maximum size of a stored piece, including its header.
 pub(crate) const PIECE_BYTES_MAX: usize = 4096;
-/// Largest value: what two bytes of piece number can count, and far above any entry.
+/// Maximum size of a value. It fits a two-byte piece number, and is far above the size of any entry.
 pub(crate) const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 const HEAD_BYTES: usize = 8;
 
 const _: () = assert!(VALUE_BYTES_MAX / PIECE_BYTES_MAX < u16::MAX as usize);
 
-/// What became of a value's pieces.
+/// Result of joining a value's pieces.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Joined {
-    /// All of it, unchanged, and its link.
+    /// The intact value and its link.
     Whole(Vec<u8>, u32),
-    /// Pieces are missing at the end: it was being written when the process died.
+    /// Trailing pieces are missing: the process crashed while writing the value.
     Incomplete,
-    /// The bytes are not those that were written.
+    /// The data is corrupt.
     Damaged,
 }
 
-/// What a value's checksum starts from that follows no other.
+/// The initial checksum for a value that is not chained to another.
 pub(crate) const NO_LINK: u32 = 0;
 
-/// A value's link, going on from that of the one before.
+/// Computes a value's link, given the link of the previous value.
 pub(crate) fn link(before: u32, value: &[u8]) -> u32 {
     let mut hash = crc32fast::Hasher::new_with_initial(before);
     hash.update(value);
     hash.finalize()
 }
 
-/// The pieces of a value, in order. `None`: it is too large.
+/// Splits a value into its pieces, in order. Returns `None` if it is too large.
 pub(crate) fn cut(before: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     if value.len() > VALUE_BYTES_MAX {
         return None;
@@ -53,14 +53,14 @@ pub(crate) fn cut(before: u32, value: &[u8]) -> Option<Vec<Vec<u8>>> {
     Some(pieces)
 }
 
-/// Puts pieces together, given in order.
+/// Joins pieces, which must be in order.
 pub(crate) fn join<'a>(before: u32, pieces: impl IntoIterator<Item = &'a [u8]>) -> Joined {
     let mut pieces = pieces.into_iter();
     let Some(first) = pieces.next() else { return Joined::Incomplete };
     let Some((head, start)) = first.split_at_checked(HEAD_BYTES) else { return Joined::Damaged };
     let (length, crc) = head.split_at(4);
     let length = u32::from_be_bytes(length.try_into().expect("split at 4")) as usize;
-    let crc = u32::from_be_bytes(crc.try_into().expect("4 of 8 are left"));
+    let crc = u32::from_be_bytes(crc.try_into().expect("4 of the 8 bytes remain"));
     if length > VALUE_BYTES_MAX {
         return Joined::Damaged;
     }
@@ -101,7 +101,7 @@ mod tests {
             assert_eq!(joined(&pieces), Joined::Whole(whole, link), "{length}");
             if length > 0 {
                 let elsewhere = join(8, pieces.iter().map(Vec::as_slice));
-                assert_eq!(elsewhere, Joined::Damaged, "it follows another one");
+                assert_eq!(elsewhere, Joined::Damaged, "the previous link differs");
             }
         }
     }

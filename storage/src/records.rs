@@ -1,20 +1,19 @@
-//! Records on the disk: keys and values as they were at one position of the log.
+//! On-disk key-value records, as of one position in the Raft log.
 //!
-//! sled has no view of a point in time, so the table on disk (the *base*) always holds the state at one
-//! position, and what came later is in its user's memory. Moving on means to write all changes up to a
-//! later position ([`Base::redo`]); the caller keeps them in a file of its own until that is done, and
-//! does it again after a crash: writing a change twice changes nothing.
+//! sled has no point-in-time snapshots, so the table on disk (the *base*) always holds the state at one position, and
+//! the caller keeps later changes in memory. The base advances by writing all changes up to a later position
+//! ([`Base::redo`]). The caller keeps those changes in its own file until that is done, and repeats it after a crash,
+//! which is safe because changes are idempotent.
 //!
-//! A base can be read from end to end while it moves on ([`RecordStream`]): what is about to be
-//! overwritten and was not read yet is remembered. There is one such reader at a time, and it is
-//! cancelled when it would have to remember too much.
+//! A base can be streamed consistently while it advances ([`RecordStream`]): old values that have not been read yet are
+//! saved before they are overwritten. There is one stream at a time, and it is cancelled if it would have to save too
+//! much.
 //!
-//! A base that comes from elsewhere fills a *generation* of its own ([`Filling`]) beside the valid
-//! one. Which is valid, the caller says when it opens; all others are leftovers and are dropped.
+//! A base received from elsewhere is written to a new *generation* ([`Filling`]) alongside the active one. The caller
+//! names the active generation when it opens the store, and all others are dropped as leftovers.
 //!
-//! sled recovers what it can and says nothing about the rest, so a sum of all records is kept with the
-//! position, and all of them are read when they are opened: one that is missing, or is an older one, is
-//! damage.
+//! sled recovers what it can and does not report what it lost. A checksum of all records is therefore stored with the
+//! position, and verified on opening by reading all records. A missing or stale record is reported as corruption.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,20 +36,20 @@ use crate::keys;
 use crate::pieces::{self, Joined};
 use crate::table::{self, Of, Table};
 
-/// Bytes of a record's key, 1 at least.
+/// Maximum length of a record's key, in bytes. The minimum is 1.
 pub const RECORD_KEY_MAX: usize = 64;
-/// Bytes after which a long write is synced, so that no sync takes long: the log's waits behind it.
+/// Bytes to write between syncs. This keeps each sync short, because the Raft log's syncs wait behind it.
 const SYNC_BYTES: usize = 1024 * 1024;
-/// Bytes of changes that are written while a reader who needs whole records waits.
+/// Bytes of changes to write while holding the lock that blocks consistent reads.
 const STRETCH_BYTES: usize = 32 * 1024;
 
 /// A key and its value.
 pub type KeyValue = (Vec<u8>, Vec<u8>);
 
-/// A key and its new value; `None`: it is removed.
+/// A key and its new value, or `None` to remove it.
 pub type Change<'a> = (&'a [u8], Option<&'a [u8]>);
 
-/// The records of a data folder.
+/// The records of a data directory.
 pub struct RecordStore {
     shared: Arc<Shared>,
     valid: Mutex<Base>,
@@ -59,7 +58,7 @@ pub struct RecordStore {
 struct Shared {
     db: Database,
     meta: Table,
-    /// Whether a generation is being filled: there is room for one.
+    /// Whether a generation is being filled. Only one can be at a time.
     filling: AtomicBool,
 }
 
@@ -74,8 +73,8 @@ pub struct Base {
 }
 
 impl RecordStore {
-    /// Opens the records of a folder with this generation valid; one that was never filled is empty and
-    /// at position 0. Drops all others.
+    /// Opens a data directory's records with `generation` as the active one, and drops all others. A generation that
+    /// was never filled is empty and at position 0.
     pub fn open(folder: &Folder, generation: u64) -> Result<Self, StorageError> {
         let path = folder.records_path();
         let is_new = !Database::is_at(&path);
@@ -89,7 +88,7 @@ impl RecordStore {
         } else if meta.get(keys::FOLDER)?.as_deref() != Some(&folder.id().0[..]) {
             let path = path.display();
             return Err(StorageError::Corrupt(format!(
-                "{path} is cut off or belongs to another data folder"
+                "{path} is truncated or belongs to another data directory"
             )));
         }
         let shared = Arc::new(Shared { db, meta, filling: AtomicBool::new(false) });
@@ -101,12 +100,12 @@ impl RecordStore {
         Ok(store)
     }
 
-    /// The valid records.
+    /// Returns the active generation.
     pub fn valid(&self) -> Base {
         self.valid.lock().clone()
     }
 
-    /// Begins another generation, for a state that comes from elsewhere. `None`: one is being filled.
+    /// Starts a new generation, for a state received from elsewhere. Returns `None` if one is already being filled.
     pub fn begin(&self) -> Result<Option<Filling>, StorageError> {
         let Some(room) = Room::take(&self.shared) else { return Ok(None) };
         let generation = self.valid.lock().generation + 1;
@@ -116,22 +115,22 @@ impl RecordStore {
         Ok(Some(Filling { base, unsynced: 0, sum: Sum::default(), _room: room }))
     }
 
-    /// Makes the generation after the valid one the valid one, after it was filled. The other's records
-    /// stay until [`Self::drop_others`]: somebody may be reading them.
+    /// Activates the next generation, once it has been filled. The previous generation's records stay until
+    /// [`Self::drop_others`], because they may still have readers.
     pub fn switch_to(&self, generation: u64) -> Result<Base, StorageError> {
         let base = Base::open(&self.shared, generation)?;
         if base.position() == 0 {
-            return Err(StorageError::Corrupt(format!("records {generation} are not complete")));
+            return Err(StorageError::Corrupt(format!("generation {generation} of the records is incomplete")));
         }
         let before = std::mem::replace(&mut *self.valid.lock(), base.clone());
         before.streaming.lock().retired = true;
         Ok(base)
     }
 
-    /// Drops all records that are not valid.
+    /// Drops all generations except the active one.
     pub fn drop_others(&self) -> Result<(), StorageError> {
         let valid = self.valid.lock().generation;
-        // One that is being filled is not left over.
+        // A generation that is being filled is not a leftover.
         let Some(_room) = Room::take(&self.shared) else { return Ok(()) };
         for name in self.shared.db.table_names() {
             if keys::parse_generation(&name).is_some_and(|generation| generation != valid) {
@@ -159,32 +158,32 @@ impl Base {
         })
     }
 
-    /// The database may have lost some and not said so.
+    /// Verifies the checksum, because the database may have lost records without reporting it.
     fn verify(&self) -> Result<(), StorageError> {
         let progress = *self.progress.lock();
-        // Between two positions nobody knows; whoever goes on will.
+        // Between two positions the checksum is unknown. The next `redo` verifies it.
         if progress.target.is_some() || self.sum()? == progress.sum {
             return Ok(());
         }
         Err(StorageError::Corrupt(format!("records of position {} are missing", progress.position)))
     }
 
-    /// Which generation this is.
+    /// Returns the generation number.
     pub fn generation(&self) -> u64 {
         self.generation
     }
 
-    /// The position whose state this is.
+    /// Returns the Raft log position of this state.
     pub fn position(&self) -> u64 {
         self.progress.lock().position
     }
 
-    /// A record's value.
+    /// Returns a record's value.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
         self.read(key).or_else(|_| self.read_between_writes(key))
     }
 
-    /// What can't be read may be a record of which only some pieces are written by now.
+    /// Reads a record while holding the write lock. An unlocked read can fail on a partially written record.
     fn read_between_writes(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StorageError> {
         let _between = self.streaming.lock();
         self.read(key)
@@ -195,13 +194,13 @@ impl Base {
         if found.is_empty() { Ok(None) } else { whole(key, &found).map(Some) }
     }
 
-    /// All records, in the order of their keys' lengths and then their keys. While the base moves on,
-    /// what is seen belongs to no position.
+    /// Iterates over all records, ordered by key length and then by key. While the base advances, the result is not
+    /// consistent with any single position.
     pub fn iter(&self) -> impl Iterator<Item = Result<KeyValue, StorageError>> + use<> {
         stream::records(self.table.iter(), self.again())
     }
 
-    /// How a record is read again that was found in pieces that do not belong together.
+    /// Returns a function that rereads a record whose pieces were inconsistent.
     fn again(
         &self,
     ) -> impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError> + use<> {
@@ -209,8 +208,8 @@ impl Base {
         move |key, _| base.read_between_writes(key)
     }
 
-    /// The records from one key to another, both included and of the same length, in the order of their
-    /// keys or against it. While the base moves on, what is seen belongs to no position.
+    /// Iterates over an inclusive range of keys of equal length, forwards or backwards. While the base advances, the
+    /// result is not consistent with any single position.
     pub fn range(
         &self,
         from: &[u8],
@@ -225,15 +224,15 @@ impl Base {
         }
     }
 
-    /// Writes changes, and states that this is the state at a later position. Durable when it returns;
-    /// until then some of them are.
+    /// Writes changes and advances the base to a later position. The changes are durable when this returns. Until then,
+    /// only some of them may be.
     pub fn redo<'a>(
         &self,
         position: u64,
         changes: impl Iterator<Item = Change<'a>>,
     ) -> Result<(), StorageError> {
         self.streaming.lock().moving = true;
-        // The last one of a key counts.
+        // The last change to each key wins.
         let changes: BTreeMap<_, _> = changes.collect();
         let before = *self.progress.lock();
         let begun = before.target.filter(|(target, _)| *target == position);
@@ -241,7 +240,7 @@ impl Base {
             Some((_, sum)) => sum,
             None => self.sum_after(before.sum, &changes)?,
         };
-        // Ahead of the changes: the database keeps the order.
+        // Record the target before the changes. The database preserves the order of writes.
         self.put_progress(Progress { target: Some((position, sum)), ..before })?;
         let (mut gathered, mut bytes, mut unsynced) = (Vec::new(), 0, 0);
         for (key, value) in changes {
@@ -295,7 +294,7 @@ impl Base {
     fn write(&self, changes: &[Change<'_>]) -> Result<(), StorageError> {
         let mut streaming = self.streaming.lock();
         if streaming.retired {
-            // Another generation has taken over: nobody will read this one.
+            // Another generation is active now, so this one will not be read.
             return Ok(());
         }
         for (key, value) in changes {
@@ -308,7 +307,7 @@ impl Base {
             for (at, piece) in pieces.into_iter().enumerate() {
                 self.table.insert(keys::record_piece(key, at), piece)?;
             }
-            // Behind the new ones, so that who reads a record of one piece misses it at no moment.
+            // Remove old pieces after writing the new ones, so that a single-piece record is never missing.
             let end = keys::record_piece(key, count);
             for old in before.into_iter().filter(|old| **old >= end[..]) {
                 self.table.remove(old)?;
@@ -318,7 +317,7 @@ impl Base {
     }
 }
 
-/// A generation that is being filled. Dropped before it was switched to, it is a leftover.
+/// A generation that is being filled. If it is never activated, it is a leftover.
 pub struct Filling {
     base: Base,
     unsynced: usize,
@@ -327,7 +326,7 @@ pub struct Filling {
 }
 
 impl Filling {
-    /// Which generation it will be.
+    /// Returns the generation number.
     pub fn generation(&self) -> u64 {
         self.base.generation
     }
@@ -346,14 +345,14 @@ impl Filling {
         Ok(())
     }
 
-    /// States that all is there. Durable when it returns.
+    /// Marks the generation as complete. It is durable when this returns.
     pub fn finish(self, position: u64) -> Result<(), StorageError> {
         self.base.put_progress(Progress { position, sum: self.sum, target: None })?;
         self.base.shared.db.sync()
     }
 }
 
-/// Holds the room for a generation that is being filled.
+/// The exclusive permit to fill a generation.
 struct Room(Arc<Shared>);
 
 impl Room {
@@ -371,9 +370,9 @@ impl Drop for Room {
 
 fn cut(key: &[u8], value: &[u8]) -> Result<Vec<Vec<u8>>, StorageError> {
     if !(1..=RECORD_KEY_MAX).contains(&key.len()) {
-        return Err(StorageError::Stopped(format!("a record's key has {} bytes", key.len())));
+        return Err(StorageError::Stopped(format!("invalid record key length: {} bytes", key.len())));
     }
-    let too_large = || StorageError::Stopped(format!("a record has {} bytes", value.len()));
+    let too_large = || StorageError::Stopped(format!("record too large: {} bytes", value.len()));
     pieces::cut(pieces::NO_LINK, value).ok_or_else(too_large)
 }
 
@@ -382,7 +381,7 @@ fn whole(key: &[u8], found: &[sled::IVec]) -> Result<Vec<u8>, StorageError> {
         Joined::Whole(value, _) => Ok(value),
         Joined::Incomplete | Joined::Damaged => {
             let key = String::from_utf8_lossy(key).into_owned();
-            Err(StorageError::Corrupt(format!("the record {key:?} is not what was written")))
+            Err(StorageError::Corrupt(format!("the record {key:?} is corrupt")))
         }
     }
 }

@@ -1,15 +1,15 @@
-//! How a snapshot lies on the disk, and how it is read.
+//! The on-disk format of a snapshot, and its reader.
 //!
 //! ```text
 //! "SV2SNAP1"
-//! folder:  id of the data folder, 16 bytes
+//! dir:     id of the data directory, 16 bytes
 //! meta:    length u32, crc32 u32, bytes
 //! chunks:  length u32 (1 to 256 KiB), crc32 u32, bytes   (repeated)
 //! end:     0 u32, crc32 of all chunks' bytes u32, their length u64
 //! ```
 //!
-//! All numbers are big-endian. A reader hands out a chunk only after its checksum held, and says
-//! *end* only after the checksum of the whole did; a file that is cut or continued is damage.
+//! All numbers are big-endian. A reader returns a chunk only after verifying its checksum, and reports the end only
+//! after verifying the overall checksum. A truncated file, or one with trailing data, is corrupt.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -22,12 +22,12 @@ use crate::header::FolderId;
 
 const MAGIC: &[u8; 8] = b"SV2SNAP1";
 const FOLDER_BYTES: usize = 16;
-/// Bytes of one chunk.
+/// Maximum size of a chunk, in bytes.
 const CHUNK_BYTES_MAX: usize = 256 * 1024;
-/// Bytes of what the caller says about a snapshot.
+/// Maximum size of a snapshot's metadata, in bytes.
 const META_BYTES_MAX: usize = 1024 * 1024;
 
-/// A complete snapshot. It stays readable while this is held, even when a newer one has replaced it.
+/// A complete snapshot. It stays readable while this is held, even after a newer one has replaced it.
 #[derive(Clone, Debug)]
 pub struct SnapshotFile {
     pub(crate) file: Arc<File>,
@@ -37,22 +37,22 @@ pub struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// What the caller said about it when it was saved.
+    /// Returns the metadata that was saved with the snapshot.
     pub fn meta(&self) -> &[u8] {
         &self.meta
     }
 
-    /// Its name in the folder of snapshots.
+    /// Returns the file name in the snapshots directory.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Whether both are the same file on this disk.
+    /// Returns whether both handles refer to the same open file.
     pub fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.file, &other.file)
     }
 
-    /// Reads its body from the start; any number of readers may do so at once.
+    /// Returns a reader for the body, from its start. Any number of readers can be used concurrently.
     pub fn reader(&self) -> SnapshotReader {
         SnapshotReader {
             file: At { file: Arc::clone(&self.file), at: self.body_at() },
@@ -64,7 +64,7 @@ impl SnapshotFile {
         }
     }
 
-    /// Its whole body.
+    /// Reads the whole body.
     pub fn read(&self) -> Result<Vec<u8>, StorageError> {
         let mut body = Vec::new();
         self.reader().read_to_end(&mut body).map_err(|error| self.damaged(&error))?;
@@ -79,7 +79,7 @@ impl SnapshotFile {
         (MAGIC.len() + FOLDER_BYTES + 8 + self.meta.len()) as u64
     }
 
-    /// Reads the head of a file.
+    /// Reads and verifies a file's header.
     pub(crate) fn open(
         file: File,
         id: FolderId,
@@ -94,7 +94,7 @@ impl SnapshotFile {
     }
 }
 
-/// Writes a snapshot's bytes; syncing and naming are the caller's.
+/// Writes a snapshot's bytes. The caller must sync and rename the file.
 pub(crate) fn write(
     mut file: impl Write,
     id: FolderId,
@@ -102,7 +102,7 @@ pub(crate) fn write(
     mut body: impl Read,
 ) -> Result<(), io::Error> {
     if meta.len() > META_BYTES_MAX {
-        return Err(io::Error::other("what is said about the snapshot is too long"));
+        return Err(io::Error::other("the snapshot's metadata is too large"));
     }
     file.write_all(MAGIC)?;
     file.write_all(&id.0)?;
@@ -136,12 +136,12 @@ fn read_meta(file: &mut At, id: FolderId) -> Result<Vec<u8>, io::Error> {
     let mut magic = [0; MAGIC.len()];
     file.read_exact(&mut magic)?;
     if &magic != MAGIC {
-        return Err(io::Error::other("not a snapshot of a format known here"));
+        return Err(io::Error::other("unknown snapshot format"));
     }
     let mut folder = [0; FOLDER_BYTES];
     file.read_exact(&mut folder)?;
     if folder != id.0 {
-        return Err(io::Error::other("it belongs to another data folder"));
+        return Err(io::Error::other("it belongs to another data directory"));
     }
     let length = read_u32(file)?;
     read_checked(file, length, META_BYTES_MAX)
@@ -150,14 +150,14 @@ fn read_meta(file: &mut At, id: FolderId) -> Result<Vec<u8>, io::Error> {
 fn read_checked(file: &mut At, length: u32, max: usize) -> Result<Vec<u8>, io::Error> {
     let crc = read_u32(file)?;
     if length as usize > max {
-        return Err(io::Error::other("a length is damaged"));
+        return Err(io::Error::other("a length field is corrupt"));
     }
     let mut bytes = vec![0; length as usize];
     file.read_exact(&mut bytes)?;
     if crc32fast::hash(&bytes) == crc {
         Ok(bytes)
     } else {
-        Err(io::Error::other("a checksum does not hold"))
+        Err(io::Error::other("checksum mismatch"))
     }
 }
 
@@ -167,7 +167,7 @@ fn read_u32(file: &mut At) -> Result<u32, io::Error> {
     Ok(u32::from_be_bytes(bytes))
 }
 
-/// A position in a file that others read too.
+/// A read cursor in a file that is shared with other readers.
 struct At {
     file: Arc<File>,
     at: u64,
@@ -181,7 +181,7 @@ impl Read for At {
     }
 }
 
-/// Reads a snapshot's body and checks it on the way.
+/// Reads a snapshot's body and verifies it incrementally.
 pub struct SnapshotReader {
     file: At,
     chunk: Vec<u8>,
@@ -192,7 +192,7 @@ pub struct SnapshotReader {
 }
 
 impl SnapshotReader {
-    /// Fills the chunk; leaves it empty at the end.
+    /// Reads the next chunk. Leaves the buffer empty at the end.
     fn next_chunk(&mut self) -> Result<(), io::Error> {
         self.chunk.clear();
         self.given = 0;
@@ -208,7 +208,7 @@ impl SnapshotReader {
         self.file.read_exact(&mut total)?;
         let whole = crc == self.hash.clone().finalize() && u64::from_be_bytes(total) == self.length;
         if !whole || self.file.read(&mut [0])? != 0 {
-            return Err(io::Error::other("the whole is not what was written"));
+            return Err(io::Error::other("the overall checksum or length does not match"));
         }
         self.ended = true;
         Ok(())

@@ -1,4 +1,4 @@
-//! The log is opened, killed, cut and damaged.
+//! Tests of the Raft log store, including kills, truncation and corruption.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write as _};
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use super::*;
 
-/// An entry with its index in front.
+/// A test entry, encoded with its index first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Line(u64, Vec<u8>);
 
@@ -28,7 +28,7 @@ impl Record for Line {
     }
 }
 
-/// Sizes of the design's power-cut test, by turns.
+/// Returns an entry whose size cycles through 200 bytes, 24 KiB and 256 KiB.
 fn line(index: u64) -> Line {
     let length = [200, 24 * 1024, 256 * 1024, 200][(index % 4) as usize];
     Line(index, (0..length).map(|at| (at as u64 * 31 + index) as u8).collect())
@@ -39,7 +39,7 @@ fn small(index: u64) -> Line {
 }
 
 fn open(dir: &Path) -> Result<LogStore<Line>, StorageError> {
-    // Nothing is cached beyond what is not durable yet: reads go to the disk.
+    // Cache only entries that are not yet durable, so that reads go to disk.
     LogStore::open_with(&mut Folder::open(dir, 1)?, 0, 0, 0)
 }
 
@@ -65,7 +65,7 @@ fn each_entry_is_counted_under_its_size_once_it_is_durable() {
     let counted = log.sizes().read();
     let filled: Vec<_> = counted.buckets.iter().filter(|(_, count)| *count > 0).collect();
     assert_eq!(filled, [&(256, 20), &(32 * 1024, 10)]);
-    assert_eq!(counted.above, 10, "the index in front makes them larger than any entry");
+    assert_eq!(counted.above, 10, "the index prefix pushes these above the largest bucket");
     let written = 20 * 200 + 10 * 24 * 1024 + 10 * 256 * 1024 + 40 * 8;
     assert_eq!(counted.sum, written);
 }
@@ -131,7 +131,7 @@ fn purging_removes_the_start_across_files() {
     log.purge(purge(middle)).unwrap();
     log.purge(purge(4)).unwrap();
     wait(|done| log.save_vote(b"vote".to_vec(), done));
-    assert!(files() + 3 < before, "{} files were {before}", files());
+    assert!(files() + 3 < before, "{} files remain of {before}", files());
     let left: Vec<u64> = (middle + 1..=last).collect();
     assert_eq!(indexes(&log), left);
     drop(log);
@@ -176,7 +176,7 @@ fn the_newest_entries_are_cached_and_the_rest_is_read_from_the_disk() {
     assert_eq!(indexes(&log), (1..=20).collect::<Vec<_>>());
 }
 
-/// The newest file of a log.
+/// Returns the newest WAL file.
 fn newest(dir: &Path) -> PathBuf {
     let files = fs::read_dir(dir.join("wal")).unwrap().map(|item| item.unwrap().path());
     let number = |path: &PathBuf| path.file_stem()?.to_str()?.parse::<u32>().ok();
@@ -190,7 +190,7 @@ fn a_write_that_was_cut_short_is_dropped_and_a_changed_byte_is_said() {
     let path = newest(dir.path());
     let whole = fs::read(&path).unwrap();
     let used = whole.iter().rposition(|byte| *byte != 0).unwrap() + 1;
-    // Behind the last frame: a part of the next one.
+    // Write part of another frame after the last one.
     let mut longer = whole.clone();
     longer[used + 40..used + 90].fill(7);
     longer[used..used + 9].copy_from_slice(&[0, 0, 0, 80, 1, 2, 3, 4, 2]);
@@ -300,7 +300,7 @@ fn a_file_that_was_begun_when_the_power_went_is_of_no_account() {
 
 const CHILD: &str = "SERVERV2_STORAGE_TEST_CHILD";
 
-/// Not a test by itself: the process that the next one kills.
+/// Not a test: the child process that the next test kills.
 #[test]
 fn child_that_appends_until_it_is_killed() {
     let Some(dir) = std::env::var_os(CHILD) else { return };
@@ -337,7 +337,7 @@ fn everything_acknowledged_is_there_after_kill_9() {
         }
         child.kill().unwrap();
         child.wait().unwrap();
-        assert!(acknowledged >= target, "the child died by itself");
+        assert!(acknowledged >= target, "the child exited before it was killed");
 
         let log = open(dir.path()).unwrap();
         let there = log.read(0..u64::MAX, usize::MAX).unwrap();

@@ -1,4 +1,4 @@
-//! Adds up all records, on as many processors as there are: a start waits for it.
+//! Computes the checksum of all records in parallel, because startup waits for it.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -11,24 +11,24 @@ use super::{Base, stream};
 use crate::error::StorageError;
 use crate::keys;
 
-/// How often the keys are halved. There are more parts than processors, since not all are equally full.
+/// Number of times that the key range is halved. There are more parts than CPUs, because parts differ in size.
 const HALVINGS: u32 = 6;
-/// How often it is said how far that is.
+/// Interval between progress log lines.
 const TELL_EVERY: Duration = Duration::from_secs(2);
-/// More read the same disk no faster.
+/// Maximum number of threads. More would not read the same disk any faster.
 const THREADS_MAX: usize = 8;
 
-/// A part of the table: from here on, up to there or to its end.
+/// A key range: its inclusive start, and its exclusive end or `None` for the end of the table.
 type Part = (Vec<u8>, Option<Vec<u8>>);
 
 impl Base {
-    /// The sum of all records, whatever their order.
+    /// Returns the order-independent checksum of all records.
     pub(super) fn sum(&self) -> Result<Sum, StorageError> {
         let mut parts = Vec::new();
         self.halve((Vec::new(), None), HALVINGS, &mut parts)?;
         let threads = thread::available_parallelism().map_or(1, usize::from);
         let (next, parts) = (AtomicUsize::new(0), &parts);
-        // Most are done at once, and nobody wants to hear of it.
+        // Log progress only after the first interval. Most runs finish sooner.
         let told = Mutex::new(Instant::now());
         let add = || {
             let mut sum = Sum::default();
@@ -38,7 +38,7 @@ impl Base {
                 self.add_part(part, &mut sum)?;
                 let mut told = told.lock();
                 if told.elapsed() >= TELL_EVERY {
-                    tracing::info!(percent = 100 * at / parts.len(), "the records are read");
+                    tracing::info!(percent = 100 * at / parts.len(), "verifying records");
                     *told = Instant::now();
                 }
             }
@@ -53,7 +53,7 @@ impl Base {
                 .collect();
             let mut sum = add()?;
             for other in others {
-                let stopped = |_| StorageError::Stopped("a thread that reads the records".into());
+                let stopped = |_| StorageError::Stopped("a record verification thread panicked".into());
                 sum.join(other.join().map_err(stopped)??);
             }
             Ok(sum)
@@ -75,7 +75,7 @@ impl Base {
         }
     }
 
-    /// Cuts a part in two between its first and its last key, again and again. No record is cut.
+    /// Recursively splits a range halfway between its first and last keys, never between the pieces of a record.
     fn halve(&self, part: Part, times: u32, parts: &mut Vec<Part>) -> Result<(), StorageError> {
         let mut pairs = self.pairs_of(&part);
         let (first, last) = (pairs.next().transpose()?, pairs.next_back().transpose()?);
@@ -96,7 +96,7 @@ impl Base {
     }
 }
 
-/// What lies halfway between two keys, the first of which is not above the last.
+/// Returns the key halfway between `first` and `last`. `first` must not be greater than `last`.
 fn middle(first: &[u8], last: &[u8]) -> Vec<u8> {
     let same = first.iter().zip(last).take_while(|(a, b)| a == b).count();
     let number = |key: &[u8]| {

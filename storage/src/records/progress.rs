@@ -1,8 +1,8 @@
-//! Where a base is, where it is going, and what must be in it then.
+//! A base's current and target positions, with the checksum expected at each.
 
 use crate::error::StorageError;
 
-/// A sum over records that does not depend on their order.
+/// An order-independent checksum of a set of records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sum {
     records: u64,
@@ -20,7 +20,7 @@ impl Sum {
         self.hashes = self.hashes.wrapping_sub(hash(key, value));
     }
 
-    /// Adds what somebody else has added up.
+    /// Merges another partial checksum into this one.
     pub(super) fn join(&mut self, other: Self) {
         self.records = self.records.wrapping_add(other.records);
         self.hashes = self.hashes.wrapping_add(other.hashes);
@@ -34,14 +34,14 @@ fn hash(key: &[u8], value: &[u8]) -> u64 {
     u64::from(hash.finalize())
 }
 
-/// See the module's text.
+/// The stored position and checksum of a base, and its target while it advances.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Progress {
-    /// The position whose state the base is, or was before it began to move.
+    /// The base's position or, while it advances, the position that it started from.
     pub(super) position: u64,
-    /// Of its records at that position.
+    /// The checksum of the records at that position.
     pub(super) sum: Sum,
-    /// The position that it is moving to, and the sum at that.
+    /// The position to which the base is advancing, and the checksum there.
     pub(super) target: Option<(u64, Sum)>,
 }
 
@@ -69,7 +69,7 @@ impl Progress {
             let target = (*is_moving == 1).then_some((target, then));
             Some(Self { position, sum: Sum { records, hashes }, target })
         };
-        let damaged = || StorageError::Corrupt("the position of the records can't be read".into());
+        let damaged = || StorageError::Corrupt("the stored position of the records is unreadable".into());
         parse().ok_or_else(damaged)
     }
 }

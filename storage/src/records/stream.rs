@@ -1,4 +1,4 @@
-//! Reads a base from end to end as it is at one position, while it moves on.
+//! Streams a consistent snapshot of a base at one position, while the base advances.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -10,35 +10,35 @@ use crate::error::StorageError;
 use crate::keys;
 use crate::table::Pair;
 
-/// Bytes that a stream may have to remember; one more cancels it.
+/// Maximum bytes of old values to save for a stream. Exceeding it cancels the stream.
 const REMEMBERED_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What is known of a base's reader.
+/// The state of a base's stream.
 #[derive(Default)]
 pub(super) struct Streaming {
     reader: Option<Reader>,
-    /// The base is between two positions.
+    /// Whether the base is between two positions.
     pub(super) moving: bool,
-    /// Another generation is valid now.
+    /// Whether another generation is active now.
     pub(super) retired: bool,
-    /// Tells readers apart, since one may be dropped when another has its place.
+    /// Counter for reader ids. A cancelled reader may be dropped after another has replaced it.
     readers: u64,
 }
 
 struct Reader {
     id: u64,
-    /// Where it stands: the last key that it gave out, as it is stored.
+    /// The last key returned, in its stored form.
     given: Vec<u8>,
-    /// What was overwritten before it was read, by stored key.
+    /// Old values that were overwritten before they were read, by stored key.
     remembered: BTreeMap<Vec<u8>, Former>,
     bytes: usize,
 }
 
-/// A record's key, and what it was; `None`: there was nothing.
+/// A record's key and its old value, or `None` if it did not exist.
 type Former = (Vec<u8>, Option<Vec<u8>>);
 
 impl Streaming {
-    /// Whether a record that is about to be changed is still to be read.
+    /// Returns whether the stream still needs the old value of a record that is about to change.
     pub(super) fn wants(&self, key: &[u8]) -> bool {
         let stored = keys::record_prefix(key);
         self.reader
@@ -46,19 +46,19 @@ impl Streaming {
             .is_some_and(|reader| stored > reader.given && !reader.remembered.contains_key(&stored))
     }
 
-    /// Remembers what a record was.
+    /// Saves a record's old value for the stream.
     pub(super) fn remember(&mut self, key: &[u8], before: Option<Vec<u8>>) {
         let Some(reader) = &mut self.reader else { return };
         reader.bytes += 2 * key.len() + before.as_ref().map_or(0, Vec::len);
         reader.remembered.insert(keys::record_prefix(key), (key.to_vec(), before));
         if reader.bytes > REMEMBERED_BYTES_MAX {
-            tracing::warn!("the records change faster than they are read: the stream is cancelled");
+            tracing::warn!("records are changing faster than they are read; cancelling the stream");
             self.reader = None;
         }
     }
 }
 
-/// Reads all records as they were at the position where it began. One at a time.
+/// A stream of all records as of the position at which it started. There is one at a time.
 pub struct RecordStream {
     base: Base,
     id: u64,
@@ -66,8 +66,8 @@ pub struct RecordStream {
 }
 
 impl Base {
-    /// Begins to read the state at this position. `None`: somebody reads already, or this is not (or
-    /// no longer) the position of the base.
+    /// Starts streaming the state at this position. Returns `None` if there is already a stream, or if the base is not
+    /// at this position.
     pub fn stream(&self, position: u64) -> Option<RecordStream> {
         let mut streaming = self.streaming.lock();
         if streaming.reader.is_some() || self.position() != position || streaming.moving {
@@ -82,22 +82,22 @@ impl Base {
 }
 
 impl RecordStream {
-    /// The next records, of about so many bytes; empty at the end. An error of the disk, or
-    /// [`StorageError::Stopped`] when the stream was cancelled.
+    /// Returns the next records, about `bytes` in total, or none at the end. Fails on a disk error, or with
+    /// [`StorageError::Stopped`] if the stream was cancelled.
     pub fn next(&mut self, bytes: usize) -> Result<Vec<KeyValue>, StorageError> {
         if self.ended {
             return Ok(Vec::new());
         }
         let mut streaming = self.base.streaming.lock();
         let Some(reader) = streaming.reader.as_mut().filter(|reader| reader.id == self.id) else {
-            return Err(StorageError::Stopped("the stream of records was overtaken".into()));
+            return Err(StorageError::Stopped("the record stream fell behind and was cancelled".into()));
         };
-        // What is there now, with what is remembered in its place.
+        // Read the current records, then overlay the saved old values.
         let mut found = BTreeMap::new();
         let (mut size, mut last) = (0, None);
         let from = keys::after_record(&reader.given);
         let pieces = self.base.table.range::<Vec<u8>>((Bound::Included(from), Bound::Unbounded));
-        // Nobody writes while the lock is held.
+        // There are no writes while the lock is held.
         for record in records(pieces, |_, error| Err(error)) {
             let (key, value) = record?;
             let stored = keys::record_prefix(&key);
@@ -123,7 +123,7 @@ impl RecordStream {
         let records: Vec<_> =
             found.into_values().filter_map(|(key, value)| Some((key, value?))).collect();
         drop(streaming);
-        // A stretch of which nothing is left is not the end.
+        // An empty batch does not mean the end of the stream.
         if records.is_empty() { self.next(bytes) } else { Ok(records) }
     }
 }
@@ -137,7 +137,7 @@ impl Drop for RecordStream {
     }
 }
 
-/// Puts the pieces of records together. Of one whose pieces are not those of one value `again` says what it is.
+/// Joins pieces into records. Calls `again` to resolve a record whose pieces are inconsistent.
 pub(super) fn records(
     pieces: impl Iterator<Item = Result<Pair, StorageError>>,
     again: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
@@ -145,7 +145,7 @@ pub(super) fn records(
     together(pieces, again, |_| {})
 }
 
-/// The same where the last piece of the last record comes first.
+/// Like [`records`], for pieces in reverse order.
 pub(super) fn records_backward(
     pieces: impl Iterator<Item = Result<Pair, StorageError>>,
     again: impl Fn(&[u8], StorageError) -> Result<Option<Vec<u8>>, StorageError>,
@@ -166,7 +166,7 @@ fn together(
                 Err(error) => return Some(Err(error)),
             };
             let Some(key) = keys::parse_record(&first).map(<[u8]>::to_vec) else {
-                return Some(Err(StorageError::Corrupt("a record's key can't be read".into())));
+                return Some(Err(StorageError::Corrupt("a record's key is unreadable".into())));
             };
             let mut found = vec![piece];
             while let Some(Ok((_, piece))) = pieces.next_if(|next| {
@@ -177,7 +177,7 @@ fn together(
             put_in_order(&mut found);
             match whole(&key, &found).map(Some).or_else(|error| again(&key, error)) {
                 Ok(Some(value)) => return Some(Ok((key, value))),
-                // It was being removed.
+                // The record was being removed.
                 Ok(None) => {}
                 Err(error) => return Some(Err(error)),
             }

@@ -1,4 +1,4 @@
-//! A base moves on, is read meanwhile, is replaced by another generation, and comes back.
+//! Tests of advancing a base, reading it concurrently, switching generations and reopening.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use super::*;
 
 type Model = BTreeMap<Vec<u8>, Vec<u8>>;
 
-/// A folder that is complete but for its log.
+/// Returns a data directory that is ready but has no Raft log.
 fn folder(path: &std::path::Path) -> Folder {
     let mut folder = Folder::open(path, 1).unwrap();
     folder.set_ready().unwrap();
     folder
 }
 
-/// Compares without printing megabytes.
+/// Asserts that the base matches the model, without printing megabytes on failure.
 fn assert_holds(base: &Base, position: u64, model: &Model) {
     assert_eq!(base.position(), position);
     let found = all(base);
@@ -33,7 +33,7 @@ fn all(base: &Base) -> Model {
     base.iter().collect::<Result<_, _>>().unwrap()
 }
 
-/// Moves a base on, and the model with it.
+/// Advances the base and the model together.
 fn redo(base: &Base, model: &mut Model, position: u64, changes: &[(Vec<u8>, Option<Vec<u8>>)]) {
     for (key, value) in changes {
         match value {
@@ -45,7 +45,7 @@ fn redo(base: &Base, model: &mut Model, position: u64, changes: &[(Vec<u8>, Opti
     base.redo(position, changes).unwrap();
 }
 
-/// Some new, some changed, some removed, of all sizes.
+/// Returns a mix of insertions, updates and removals, with values of all sizes.
 fn mixed(seed: u32) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let sizes = [0, 1, 150, 4088, 4089, 40_000];
     (0..200u32)
@@ -80,7 +80,7 @@ fn a_range_is_read_in_order_and_against_it() {
     let store = RecordStore::open(&folder(dir.path()), 0).unwrap();
     let (base, mut model) = (store.valid(), Model::new());
     redo(&base, &mut model, 1, &mixed(1));
-    // Keys of other lengths are none of a range's business.
+    // A range ignores keys of other lengths.
     redo(&base, &mut model, 2, &[(b"key".to_vec(), Some(value(1, 9))), (key(1_000_000), None)]);
     for (from, to) in [(0, 999_999), (17, 300), (300, 300), (600, 700)] {
         let expected: Vec<KeyValue> =
@@ -102,7 +102,7 @@ fn changes_that_were_written_in_part_are_written_again_without_harm() {
     let mut model = Model::new();
     redo(&base, &mut model, 1, &mixed(1));
     let next = mixed(2);
-    // As a process does that dies in the middle.
+    // Simulate a crash in the middle of `redo`.
     let before = *base.progress.lock();
     let last: BTreeMap<_, _> =
         next.iter().map(|(key, value)| (&key[..], value.as_deref())).collect();
@@ -140,9 +140,9 @@ fn a_stream_gives_the_state_of_its_beginning_while_the_base_moves_on() {
         redo(&base, &mut model, position, &mixed(position as u32));
     }
     assert!(streamed == at_beginning);
-    assert!(streamed != model, "it did move on");
+    assert!(streamed != model, "the base should have advanced");
     drop(stream);
-    assert!(base.stream(3).is_none(), "the base is elsewhere now");
+    assert!(base.stream(3).is_none(), "the base is at another position now");
     assert!(base.stream(base.position()).is_some());
 }
 
@@ -183,7 +183,7 @@ fn a_record_is_read_whole_or_not_at_all_while_it_is_written() {
                 assert!(base.get(&key(number)).unwrap().is_none_or(|found| is_right(&found)));
             }
         }
-        assert!(seen > 0, "nothing was read meanwhile");
+        assert!(seen > 0, "no concurrent read happened");
     });
 }
 
@@ -202,7 +202,7 @@ fn a_stream_that_would_have_to_remember_too_much_is_cancelled_and_the_base_goes_
     redo(&base, &mut model, 2, &removed);
     assert!(matches!(stream.next(1), Err(StorageError::Stopped(_))));
     assert!(all(&base).is_empty());
-    assert!(base.stream(2).is_some(), "another one may begin");
+    assert!(base.stream(2).is_some(), "a new stream can start");
 }
 
 #[test]
@@ -217,7 +217,7 @@ fn another_generation_is_valid_only_once_it_is_complete_and_asked_for() {
     let generation = filling.generation();
     filling.put(b"other", b"state").unwrap();
     drop(filling);
-    assert!(store.switch_to(generation).is_err(), "it is not complete");
+    assert!(store.switch_to(generation).is_err(), "the generation is incomplete");
     assert_holds(&store.valid(), 1, &model);
 
     let mut filling = store.begin().unwrap().unwrap();
@@ -258,7 +258,7 @@ fn records_of_another_folder_are_refused() {
     std::fs::remove_dir_all(other.path().join("records")).unwrap();
     std::fs::rename(one.path().join("records"), other.path().join("records")).unwrap();
     let error = RecordStore::open(&folder(other.path()), 0).err().unwrap();
-    assert!(error.to_string().contains("another data folder"), "{error}");
+    assert!(error.to_string().contains("another data directory"), "{error}");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn records_that_the_database_lost_or_has_as_they_were_are_noticed() {
     let error = open().err().unwrap();
     assert!(error.to_string().contains("records of position 2 are missing"), "{error}");
 
-    // A crash in the middle of moving on, and a loss before it is made up for.
+    // A crash while advancing, and a loss of records before the advance is repeated.
     let base = Base::open(&open_shared(&folder), 0).unwrap();
     let target = Sum::default();
     let progress = *base.progress.lock();
