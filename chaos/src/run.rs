@@ -1,4 +1,5 @@
-//! One run: start, use and break the cluster, heal it, look at everything, kill it all once more, look again.
+//! A single run: start the cluster, apply the workload and faults, heal it, verify the data, kill all nodes, and verify
+//! again.
 
 mod finale;
 mod observe;
@@ -25,12 +26,12 @@ use crate::workload::{self, Crowd, Operator, Temper, World};
 
 pub(crate) use self::planted::Planting;
 
-/// Longest wait for actors where a bug is planted.
+/// Timeout for the actors to finish in a run with a planted bug.
 const PLANTED_PATIENCE: Duration = Duration::from_secs(8);
-/// How long nothing is broken at first, where a bug is planted or other games are played.
+/// Shorter fault-free warm-up, for runs with a planted bug or scripted games.
 const BRIEFLY_HEALTHY: Duration = Duration::from_secs(2);
 
-/// What a run is made of.
+/// Configuration of a run.
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
     pub(crate) mode: Mode,
@@ -41,27 +42,27 @@ pub(crate) struct Order {
     pub(crate) kinds: Vec<Kind>,
     pub(crate) turns: Turns,
     pub(crate) crowd: Crowd,
-    /// Games by rules of their own, played by turns instead of the built-in one.
+    /// Games with scripted rules to rotate between instead of the built-in one.
     pub(crate) games: Vec<Game>,
-    /// Where the evidence goes.
+    /// The evidence directory.
     pub(crate) evidence: PathBuf,
-    /// The nodes' disks only say that they sync.
+    /// Whether the nodes' disks only pretend to sync.
     pub(crate) lying_disks: bool,
-    /// The scenario that it is, if it is one.
+    /// Name of the scenario, if the run is one.
     pub(crate) scenario: Option<&'static str>,
-    /// The bug that the nodes have on purpose, if they have one.
+    /// The planted bug, if any.
     pub(crate) planted: Option<Planting>,
 }
 
 impl Order {
-    /// The kinds that such a cluster can suffer here.
+    /// Returns the requested fault kinds that this cluster and host support.
     fn fitting(&self) -> Vec<Kind> {
         let (redis, disks) = (redis::is_installed(), disk::is_possible());
         let fits = |kind: &Kind| kind.fits(self.mode, self.nodes, redis, disks);
         self.kinds.iter().copied().filter(fits).collect()
     }
 
-    /// The command that runs it again.
+    /// Returns the command that repeats the run.
     fn again(&self) -> String {
         if let Some(name) = self.scenario {
             return format!("chaos scenario {name}");
@@ -92,10 +93,10 @@ impl Order {
         )
     }
 
-    /// What breaks when.
+    /// Builds the fault plan.
     pub(crate) fn plan(&self) -> Plan {
         let early = HEALTHY - self.healthy();
-        // Bugs have a plan of their own length.
+        // Runs with a planted bug do not extend the plan by the saved warm-up time.
         let length = if self.planted.is_some() { self.length } else { self.length + early };
         let mut plan = Plan::of(self.seed, length, &self.fitting(), self.turns);
         for step in &mut plan.steps {
@@ -105,24 +106,24 @@ impl Order {
         plan
     }
 
-    /// How fighters behave.
+    /// Returns the behaviour of the battle clients.
     fn temper(&self) -> Temper {
         self.planted.map_or_else(Temper::lively, |planting| planting.temper)
     }
 
-    /// How long nothing is broken at first.
+    /// Returns the length of the fault-free warm-up.
     fn healthy(&self) -> Duration {
         let is_brief = self.planted.is_some() || !self.games.is_empty();
         if is_brief { BRIEFLY_HEALTHY } else { HEALTHY }
     }
 }
 
-/// Runs it and leaves the evidence in its folder. Nothing is judged here. Gives the nodes' data, which is gone when
-/// it is dropped.
+/// Executes a run and writes its evidence, without checking it. Returns the nodes' data directory, which is deleted on
+/// drop.
 pub(crate) async fn run(order: &Order) -> Result<TempDir, Broken> {
     let crowd = Crowd { npm: by_official_client(order.crowd), ..order.crowd };
     let order = &Order { crowd, games: installed(order)?, ..order.clone() };
-    std::fs::create_dir_all(&order.evidence).doing("make the folder of evidence")?;
+    std::fs::create_dir_all(&order.evidence).doing("create the evidence directory")?;
     let plan = order.plan();
     println!("seed {}: {} faults in {:?}", plan.seed, plan.steps.len(), order.length);
     for step in &plan.steps {
@@ -141,7 +142,7 @@ pub(crate) async fn run(order: &Order) -> Result<TempDir, Broken> {
         games: order.games.clone(),
     };
     write_head(order, &plan, &make, &history);
-    let data = tempfile::tempdir().doing("make the folder of data")?;
+    let data = tempfile::tempdir().doing("create the data directory")?;
     let _sweeper = Sweeper::of(data.path())?;
     let cluster = Cluster::start(make, data.path(), &order.evidence, history.clone()).await?;
     let cluster = Arc::new(cluster);
@@ -153,12 +154,12 @@ pub(crate) async fn run(order: &Order) -> Result<TempDir, Broken> {
         cluster.kill(at).await;
     }
     history.flush()?;
-    // A copy of many megabytes that tells nothing.
+    // The copy of the binary is large and useless as evidence.
     let _ = std::fs::remove_file(&cluster.make.binary);
     ended.map(|()| data)
 }
 
-/// Runs it and judges it. What the nodes had on their disks belongs to the evidence, unless the run is valid.
+/// Executes a run and checks it. Unless the run is valid, the nodes' data is added to the evidence.
 pub(crate) async fn judged(order: &Order) -> Result<(Verdict, Measures), Broken> {
     let data = run(order).await?;
     let (verdict, measures) = report::make(&order.evidence)?;
@@ -169,14 +170,14 @@ pub(crate) async fn judged(order: &Order) -> Result<(Verdict, Measures), Broken>
 }
 
 fn copy(from: &Path, to: &Path) -> Result<(), Broken> {
-    std::fs::create_dir_all(to).doing("keep the nodes' data")?;
-    for item in std::fs::read_dir(from).doing("keep the nodes' data")?.flatten() {
+    std::fs::create_dir_all(to).doing("copy the nodes' data")?;
+    for item in std::fs::read_dir(from).doing("copy the nodes' data")?.flatten() {
         let (path, to) = (item.path(), to.join(item.file_name()));
-        let kind = item.file_type().doing("keep the nodes' data")?;
+        let kind = item.file_type().doing("copy the nodes' data")?;
         if kind.is_dir() {
             copy(&path, &to)?;
         } else if kind.is_file() {
-            std::fs::copy(&path, &to).doing("keep the nodes' data")?;
+            std::fs::copy(&path, &to).doing("copy the nodes' data")?;
         }
     }
     Ok(())
@@ -192,20 +193,20 @@ fn write_head(order: &Order, plan: &Plan, make: &Make, history: &History) {
     history.write(|_| Line::Run { seed, nodes, seconds, version, plan, redis, again, npm, games });
 }
 
-/// What the binary says that it is.
+/// Returns the binary's `--version` output.
 fn version_of(binary: &Path) -> String {
     let said = std::process::Command::new(binary).arg("--version").output();
     let said = said.map(|said| String::from_utf8_lossy(&said.stdout).trim().to_owned());
     said.unwrap_or_default()
 }
 
-/// The binary as it is now: a build that goes on meanwhile changes nothing under a run.
+/// Links or copies the server binary, so that a concurrent build cannot change it during the run.
 fn kept_binary(order: &Order) -> Result<PathBuf, Broken> {
     let copy = order.evidence.join("server");
     let _ = std::fs::remove_file(&copy);
     let from = &order.binary;
     let linked = std::fs::hard_link(from, &copy).or_else(|_| std::fs::copy(from, &copy).map(drop));
-    linked.doing(&format!("take the server binary {}", from.display()))?;
+    linked.doing(&format!("copy the server binary {}", from.display()))?;
     copy.canonicalize().doing("find the server binary")
 }
 
@@ -228,46 +229,46 @@ async fn show(order: &Order, plan: &Plan, cluster: &Arc<Cluster>) -> Result<(), 
     history.phase("healed");
     stop.send_replace(true);
     if order.planted.is_some() {
-        // A bug may keep somebody in a battle for ever.
+        // A bug may keep an actor in a battle indefinitely.
         let _ = tokio::time::timeout(PLANTED_PATIENCE, actors.join_all()).await;
         return finale::glance(&world).await;
     }
     actors.join_all().await;
     if npm.is_some_and(|npm| !npm.has_served()) {
         return Err(Broken::new(
-            "play by the official client",
-            "nobody was let in, or Node has ended",
+            "play with the official client",
+            "no socket connected, or Node.js exited",
         ));
     }
     finale::play(&world).await
 }
 
-/// How many fighters use the official client.
+/// Returns how many players use the official client.
 fn by_official_client(crowd: Crowd) -> u32 {
     let wanted = crowd.npm.min(crowd.fighters);
     if wanted > 0 && !Npm::is_installed() {
-        println!("  the official client is not installed (make setup): nobody uses it");
+        println!("  the official client is not installed (make setup): skipping it");
         return 0;
     }
     wanted
 }
 
-/// The games whose rules are here.
+/// Returns the requested games whose rules are installed.
 fn installed(order: &Order) -> Result<Vec<Game>, Broken> {
     if order.mode == Mode::Compose && !order.games.is_empty() {
-        return Err(Broken::new("play by other rules", "containers have the built-in ones alone"));
+        return Err(Broken::new("play scripted games", "containers only have the built-in rules"));
     }
     let (here, missing): (Vec<Game>, _) = order.games.iter().partition(|game| game.is_installed());
     for game in missing {
-        println!("  the rules of {} are not installed (make setup): nobody plays it", game.name());
+        println!("  the rules of {} are not installed (make setup): skipping the game", game.name());
     }
     if here.is_empty() && !order.games.is_empty() {
-        return Err(Broken::new("play by other rules", "none are installed"));
+        return Err(Broken::new("play scripted games", "none are installed"));
     }
     Ok(here)
 }
 
-/// Breaks things as it is planned, to the end of the time.
+/// Injects the planned faults, and waits until the run's duration has passed.
 async fn go_on(order: &Order, plan: &Plan, world: &World) -> Result<(), Broken> {
     let began = tokio::time::Instant::now();
     let mut rows = JoinSet::new();
@@ -277,20 +278,20 @@ async fn go_on(order: &Order, plan: &Plan, world: &World) -> Result<(), Broken> 
     tokio::time::sleep_until(began + order.healthy()).await;
     world.history.phase("faults");
     while let Some(row) = rows.join_next().await {
-        row.doing("break things")?;
+        row.doing("inject faults")?;
     }
     tokio::time::sleep_until(began + order.length).await;
     Ok(())
 }
 
-/// Goes through one row of the plan.
+/// Injects one group's sequence of faults.
 async fn break_things(world: World, steps: Vec<(u32, Step)>, began: tokio::time::Instant) {
     let is_of_nodes = steps.iter().all(|(_, step)| step.kind.lane() != Lane::Redis);
     let mut operator = Operator::of(&world).filter(|_| is_of_nodes);
     let last = steps.last().map(|(number, _)| *number);
     for (number, step) in steps {
         tokio::time::sleep_until(began + step.at).await;
-        // Each fault but the first finds battles of another game.
+        // Switch games during each fault, so that the next fault hits battles of a different game.
         let changing = async {
             if let Some(operator) = operator.as_mut().filter(|_| Some(number) != last) {
                 operator.change_game().await;

@@ -1,4 +1,4 @@
-//! What was found once: each defect is a small plan by a name, to be run again for ever.
+//! Regression scenarios: a short, named fault plan for each bug that the suite has found.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -9,10 +9,10 @@ use crate::faults::plan::Turns;
 use crate::run::Order;
 use crate::workload::Crowd;
 
-/// A plan that once broke a promise.
+/// A fault plan that once exposed a bug.
 pub(crate) struct Scenario {
     pub(crate) name: &'static str,
-    /// What was wrong.
+    /// Description of the bug.
     pub(crate) story: &'static str,
     seed: u64,
     length: Duration,
@@ -21,7 +21,7 @@ pub(crate) struct Scenario {
 }
 
 impl Scenario {
-    /// What is to be run with this server, and leaves its evidence in a folder in this one.
+    /// Builds the run configuration for this server binary, with its evidence in a subdirectory of `out`.
     pub(crate) fn order(&self, binary: PathBuf, out: &Path) -> Order {
         Order {
             mode: Mode::Proxy,
@@ -41,15 +41,15 @@ impl Scenario {
     }
 }
 
-/// Many who log in and out, and few others.
+/// Workload dominated by clients that log in and out.
 const TOKENS: Crowd = Crowd { fighters: 4, npm: 0, tokens: 12, names: 0, late: 0, ..Crowd::OF_OLD };
 
-/// All of them.
+/// All scenarios.
 pub(crate) const ALL: &[Scenario] = &[
     Scenario {
         name: "a-logout-beside-a-full-disk",
-        story: "I8: a logout was acknowledged at once when a node's port refused to say whether it knew, and that \
-                node, whose disk had failed and which was about to end, took the token for up to a second more",
+        story: "I8: a logout was acknowledged immediately when a node's port refused the connection, although that node, \
+         which was about to exit after a disk failure, accepted the token for up to another second",
         seed: 11,
         length: Duration::from_secs(60),
         kinds: &[Kind::DiskFull, Kind::SyncError],
@@ -57,8 +57,8 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario {
         name: "a-slow-disk-and-a-checkpoint",
-        story: "I14: a node whose syncs took 200 ms said nothing at all for seconds while it made a checkpoint, and \
-                lost the lead and its players",
+        story: "I14: a node whose syncs took 200 ms was unresponsive for seconds during a checkpoint, and lost its \
+         leadership and its players",
         seed: 3,
         length: Duration::from_secs(40),
         kinds: &[Kind::SlowSync],
@@ -66,8 +66,8 @@ pub(crate) const ALL: &[Scenario] = &[
     },
     Scenario {
         name: "a-logout-beside-a-removed-node",
-        story: "I8: a node that was removed was counted out at once, so no logout waited for it, and it took the token \
-                for up to a second more, since it lived and was still sure of itself",
+        story: "I8: a removed node was marked dead immediately, so logouts did not wait for it, but it was still running \
+         and considered its state fresh, and accepted the token for up to another second",
         seed: 3,
         length: Duration::from_secs(70),
         kinds: &[Kind::Exchange],

@@ -1,8 +1,8 @@
-//! What the cluster is used for while it is broken: players who fight, by one rule set or another and in private rooms,
-//! those who watch them, guests, names, tokens.
+//! The workload that runs during the faults: battles with several rule sets and in private rooms, spectators, guest
+//! creation, renames and token operations.
 //!
-//! Actors are independent of each other, decide by the run's seed, write down each thing they ask, and go to
-//! another node whenever one does not answer: as clients do behind a balancer.
+//! Actors are independent, make their choices from the run's seed, and record every request. When a node does not
+//! respond they switch to another, like clients behind a load balancer.
 
 mod fighter;
 mod guests;
@@ -34,30 +34,30 @@ pub(crate) use self::fighter::{Fighter, Temper, story};
 pub(crate) use self::hand::Hand;
 pub(crate) use self::operator::Operator;
 
-/// How many there are of each.
+/// Number of actors of each kind.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Crowd {
-    /// Players who fight; with an odd number one always waits.
+    /// Players that play battles. With an odd number, one is always waiting.
     pub(crate) fighters: u32,
-    /// So many of them use the official client.
+    /// How many of those players use the official client.
     pub(crate) npm: u32,
-    /// Who makes guests through each node, to see when it serves.
+    /// Actors per node that create guests, to measure its availability.
     pub(crate) probes: u32,
-    /// Who logs in and out.
+    /// Actors that log in and out.
     pub(crate) tokens: u32,
-    /// Groups of three who rename one player.
+    /// Groups of three actors that rename one player.
     pub(crate) names: u32,
-    /// Who repeats requests long after they were answered.
+    /// Actors that repeat requests long after the reply.
     pub(crate) late: u32,
-    /// Pairs of players who compete: they meet nobody else.
+    /// Pairs of players in the competitive rule set, which no other actor uses.
     pub(crate) rivals: u32,
-    /// Groups of three who meet in private rooms.
+    /// Groups of three actors that use private rooms.
     pub(crate) parties: u32,
-    /// Who watches the battles of others.
+    /// Spectators of other players' battles.
     pub(crate) watchers: u32,
 }
 
-/// Every so many fighters one uses a client of the newest kind, which names a rule set.
+/// One in this many players acts as a newer client, which names a rule set.
 const NEWEST_EVERY: u32 = 4;
 
 impl Default for Crowd {
@@ -67,7 +67,7 @@ impl Default for Crowd {
 }
 
 impl Crowd {
-    /// Only what clients of the first generation do.
+    /// Workload that uses only the features of legacy clients.
     pub(crate) const OF_OLD: Self = Self {
         fighters: 8,
         npm: 2,
@@ -81,7 +81,7 @@ impl Crowd {
     };
 }
 
-/// What all actors share.
+/// Context shared by all actors.
 #[derive(Clone)]
 pub(crate) struct World {
     pub(crate) cluster: Arc<Cluster>,
@@ -91,17 +91,17 @@ pub(crate) struct World {
     matches: Arc<Mutex<Matches>>,
 }
 
-/// Matches that players were told of.
+/// Match notifications that the players have received.
 #[derive(Default)]
 struct Matches {
-    /// How often somebody was.
+    /// Number of notifications.
     told: usize,
-    /// The room of the last one.
+    /// Room of the latest match.
     last: Option<String>,
 }
 
 impl World {
-    /// A world whose actors go on until the sender says true.
+    /// Creates a context. Its actors run until the returned sender is set to true.
     pub(crate) fn new(cluster: Arc<Cluster>, seed: u64) -> (Self, watch::Sender<bool>) {
         let (stop, stopping) = watch::channel(false);
         let history = cluster.history.clone();
@@ -112,42 +112,42 @@ impl World {
         *self.stopping.borrow()
     }
 
-    /// How often a player was told of a match.
+    /// Returns the number of match notifications so far.
     fn matched(&self) -> usize {
         self.matches.lock().told
     }
 
-    /// A player was told that he fights in this room.
+    /// Records that a player was matched into this room.
     fn is_matched(&self, room: &str) {
         let mut matches = self.matches.lock();
         matches.told += 1;
         matches.last = Some(room.to_owned());
     }
 
-    /// The room of which a player was told last.
+    /// Returns the room of the latest match.
     fn last_match(&self) -> Option<String> {
         self.matches.lock().last.clone()
     }
 
-    /// Waits, but no longer than until the end.
+    /// Sleeps for the given time, or until the run is stopping.
     pub(crate) async fn rest(&self, time: Duration) {
         let mut stopping = self.stopping.clone();
         let _ = tokio::time::timeout(time, stopping.wait_for(|stopping| *stopping)).await;
     }
 
-    /// This actor's own stream of chance.
+    /// Returns the actor's own RNG stream.
     pub(crate) fn rng(&self, actor: Actor) -> ChaCha8Rng {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
-        // Streams below are the plan's.
+        // Lower stream numbers are reserved for the fault plan.
         rng.set_stream(1_000 + u64::from(actor));
         rng
     }
 }
 
-/// Starts all of them. They end soon after the world is told to stop.
+/// Starts all actors. They finish soon after the context is stopped.
 pub(crate) fn start(world: &World, crowd: Crowd, temper: Temper, npm: Option<&Npm>) -> JoinSet<()> {
     let mut actors = JoinSet::new();
-    // Other games have rule sets, private rooms and spectators of their own.
+    // Scripted games define their own rule sets, private rooms and spectating.
     let has_rule_sets = world.cluster.make.games.is_empty();
     for number in 0..crowd.fighters {
         let npm = npm.filter(|_| number < crowd.npm).cloned();
@@ -177,7 +177,7 @@ pub(crate) fn start(world: &World, crowd: Crowd, temper: Temper, npm: Option<&Np
     actors
 }
 
-/// Starts those who do what only clients of the newest kind can do.
+/// Starts the actors that use features only newer clients have.
 fn start_newest(world: &World, crowd: Crowd, temper: Temper, actors: &mut JoinSet<()>) {
     for number in 0..2 * crowd.rivals {
         let hand = Hand { rule_set: Some(COMPETITIVE), ..Hand::new(world, 150 + number) };

@@ -1,4 +1,4 @@
-//! What happened in each moment of a run, ready to be drawn.
+//! Time series of a run, for the report's charts.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,11 @@ use super::measures::share;
 use crate::evidence::{Evidence, seconds};
 use crate::record::{Class, Life, Nanos};
 
-/// Moments on the page.
+/// Width of a time bucket.
 const STEP: Nanos = 500_000_000;
 const MILLI: f64 = 1e6;
 
-/// A row of moments.
+/// The time series of a run.
 #[derive(Default, Serialize)]
 pub(super) struct Timeline {
     step_s: f64,
@@ -22,9 +22,10 @@ pub(super) struct Timeline {
     info: Vec<u32>,
     p50_ms: Vec<f64>,
     p99_ms: Vec<f64>,
-    /// Each node's lives: from, to.
+    /// Start and end times of each node's processes.
     lives: Vec<Vec<(f64, f64)>>,
-    /// Each node as it says itself: second, term, whether it leads, whether it knows a leader.
+    /// Each node's reported status over time: time in seconds, term, whether it is the leader, and whether it knows a
+    /// leader.
     standing: Vec<Vec<(f64, u64, bool, bool)>>,
     resident_mib: Vec<Vec<(f64, f64)>>,
     redis: Vec<(f64, bool)>,
@@ -93,7 +94,7 @@ fn lives(evidence: &Evidence, node: usize) -> Vec<(f64, f64)> {
     lives
 }
 
-/// Only where something changes.
+/// Returns a node's Raft status at each point where it changes.
 fn standing(evidence: &Evidence, node: usize) -> Vec<(f64, u64, bool, bool)> {
     let of_node = evidence.samples.iter().filter(|(_, of, _)| *of == node);
     let mut standing: Vec<(f64, u64, bool, bool)> = Vec::new();

@@ -1,5 +1,4 @@
-//! The track record: what many runs together have survived. Written again after each run, so that it is there
-//! however the runs end.
+//! Totals across a series of runs. They are rewritten after each run, so that they exist however the series ends.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,20 +11,20 @@ use crate::broken::{Broken, Doing as _};
 use crate::check::Verdict;
 use crate::record::Outcome;
 
-/// Its names in the folder of evidence.
+/// File names in the evidence directory.
 const PAGE: &str = "track.md";
 const JSON: &str = "track.json";
 
-/// Runs and what they came to.
+/// Totals of a series of runs.
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Track {
     pub(crate) runs: usize,
     pub(crate) valid: usize,
-    /// Seeds of those that were not, and what they were.
+    /// Seeds and verdicts of the runs that were not valid.
     pub(crate) others: Vec<(u64, Verdict)>,
-    /// Those in which this program itself failed: they say nothing.
+    /// Runs without a verdict because the chaos tool itself failed.
     pub(crate) failed: usize,
-    /// Processes killed, and of these the ones whose unsynced writes were lost as well.
+    /// Processes killed, and how many of those also lost their unsynced writes.
     kills: usize,
     power_cuts: usize,
     restarts: usize,
@@ -35,7 +34,7 @@ pub(crate) struct Track {
     faults: BTreeMap<String, OfKind>,
 }
 
-/// How often something was asked, by how it ended.
+/// Operation counts by outcome.
 #[derive(Debug, Default, Serialize)]
 struct Operations {
     ok: usize,
@@ -43,12 +42,12 @@ struct Operations {
     info: usize,
 }
 
-/// One kind of fault in all runs.
+/// Totals for one kind of fault across all runs.
 #[derive(Debug, Default, Serialize)]
 struct OfKind {
     installed: usize,
     others: usize,
-    /// The longest times without an acknowledged write, of the installed ones, milliseconds, sorted.
+    /// Longest write outage of each installed fault, in milliseconds, sorted.
     gaps_ms: Vec<f64>,
 }
 
@@ -82,12 +81,12 @@ impl Track {
         }
     }
 
-    /// Writes it for people and for programs.
+    /// Writes the totals as Markdown and JSON.
     pub(crate) fn write(&self, folder: &Path) -> Result<(), Broken> {
-        std::fs::create_dir_all(folder).doing("write the track record")?;
-        let json = serde_json::to_vec_pretty(self).doing("write the track record")?;
-        std::fs::write(folder.join(JSON), json).doing("write the track record")?;
-        std::fs::write(folder.join(PAGE), self.page()).doing("write the track record")
+        std::fs::create_dir_all(folder).doing("write the run totals")?;
+        let json = serde_json::to_vec_pretty(self).doing("write the run totals")?;
+        std::fs::write(folder.join(JSON), json).doing("write the run totals")?;
+        std::fs::write(folder.join(PAGE), self.page()).doing("write the run totals")
     }
 
     fn page(&self) -> String {
@@ -98,19 +97,17 @@ impl Track {
             self.others.iter().map(|(seed, verdict)| format!("{seed} {verdict}")).collect();
         let others = if others.is_empty() { "none".to_owned() } else { others.join(", ") };
         let mut page = format!(
-            "| | |\n|---|---|\n\
-             | runs | {runs}, of which {valid} valid; others: {others}; not done: {failed} |\n\
-             | kills | {kills} (restarts {restarts}, terms {elections}) |\n\
-             | power cuts of a node | {power_cuts} |\n\
-             | operations | {} ({ok} done, {fail} refused, {info} without an answer) |\n\
-             | battles fought to their end | {battles} |\n\n\
-             | Fault | Installed | Not | Gap p50, ms | p99, ms | Longest, ms |\n|---|---|---|---|---|---|\n",
+            "| | |\n|---|---|\n| runs | {runs}, of which {valid} valid; others: {others}; not completed: {failed} \
+             |\n| kills | {kills} (restarts {restarts}, terms {elections}) |\n| node power cuts | {power_cuts} \
+             |\n| operations | {} ({ok} succeeded, {fail} rejected, {info} unknown) |\n| battles completed | \
+             {battles} |\n\n| Fault | Installed | Not installed | Outage p50, ms | p99, ms | Longest, ms \
+             |\n|---|---|---|---|---|---|\n",
             ok + fail + info
         );
         for (kind, of_kind) in &self.faults {
             let at = |part| share(&of_kind.gaps_ms, part);
             let OfKind { installed, others, .. } = of_kind;
-            // A page without a line is no reason to fail.
+            // Writing to a `String` cannot fail.
             let _ = writeln!(
                 page,
                 "| `{kind}` | {installed} | {others} | {:.0} | {:.0} | {:.0} |",

@@ -1,5 +1,5 @@
-//! The end of a run: does the healed cluster serve, and is everything there that was acknowledged? Then all
-//! nodes die at once, and the same is asked again.
+//! Final phase of a run. Verifies that the healed cluster serves requests and has all acknowledged writes, then kills
+//! all nodes at once and verifies again.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -13,22 +13,22 @@ use crate::cluster::{REDIS_PREFIX, redis};
 use crate::record::{Call, Class, Line, Status};
 use crate::workload::{Fighter, Hand, Temper, World};
 
-/// Longest wait until all nodes stand alike.
+/// Timeout for all nodes to converge.
 const CONVERGE_PATIENCE: Duration = Duration::from_secs(30);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
-/// Longest time for one battle at the end.
+/// Timeout for a final battle.
 const DUEL_PATIENCE: Duration = Duration::from_secs(60);
-/// Guests of whom all nodes are asked; of the others one node is.
+/// Approximate number of guests that are queried on every node. The rest are queried on one node each.
 const ASKED_EVERYWHERE: usize = 200;
 const ASKED_AT_ONCE: usize = 12;
 const PATIENCE: Duration = Duration::from_secs(5);
 const TRIES_MAX: usize = 10;
 const FIRST_DUELLIST: u32 = 900;
-/// Longest wait until the mirror is as far as the log.
+/// Timeout for the mirror to catch up with the Raft log.
 const MIRROR_PATIENCE: Duration = Duration::from_secs(10);
 
 pub(super) async fn play(world: &World) -> Result<(), Broken> {
-    // Its own world: the other one is stopping.
+    // Use a new context, because the workload's context is stopping.
     let (world, _stop) = World::new(world.cluster.clone(), world.seed ^ 0xF1AA1E);
     converge(&world, "converged").await;
     duel(&world, FIRST_DUELLIST).await;
@@ -53,7 +53,7 @@ pub(super) async fn play(world: &World) -> Result<(), Broken> {
     Ok(())
 }
 
-/// The same where a bug is planted: only what is needed to see that something is lost.
+/// Shorter final phase for runs with a planted bug, which only looks for lost data.
 pub(super) async fn glance(world: &World) -> Result<(), Broken> {
     let (world, _stop) = World::new(world.cluster.clone(), world.seed ^ 0xF1AA1E);
     converge(&world, "converged").await;
@@ -67,7 +67,7 @@ pub(super) fn found(world: &World, about: &str, node: usize, item: &str, answer:
     world.history.write(|t| Line::Found { t, about, node, item, answer });
 }
 
-/// Waits until all nodes are ready, follow one leader, and have applied the same.
+/// Waits until all nodes are ready, follow the same leader and have applied the same index.
 async fn converge(world: &World, phase: &str) {
     let began = Instant::now();
     loop {
@@ -97,7 +97,7 @@ fn stand_alike(statuses: &[(usize, Status)]) -> bool {
     statuses.iter().all(|(_, status)| alike(status))
 }
 
-/// Two new players on two nodes play to the end.
+/// Plays a full battle between two new players on different nodes.
 async fn duel(world: &World, first: u32) {
     let mut fighting = Vec::new();
     for number in 0..2 {
@@ -105,7 +105,7 @@ async fn duel(world: &World, first: u32) {
         let node = usize::try_from(number).unwrap_or_default() % world.cluster.size();
         fighting.push(tokio::spawn(async move {
             let Some(guest) = hand.guest().await else {
-                return "no guest could be made".to_owned();
+                return "could not create a guest".to_owned();
             };
             let mut fighter = Fighter::new(hand, guest, Temper::calm()).at(node);
             let end = fighter.fight().await;
@@ -120,14 +120,14 @@ async fn duel(world: &World, first: u32) {
             Ok(Err(error)) => format!("failed: {error}"),
             Err(_) => {
                 stop.abort();
-                "no end in time".to_owned()
+                "the battle did not end in time".to_owned()
             }
         };
         found(world, "duel", number, &first.to_string(), &end);
     }
 }
 
-/// Asks for all that was acknowledged: guests, and tokens that were given up.
+/// Reads back the acknowledged guests, and the ratings if the built-in game is played.
 async fn look(world: &World, phase: &str) -> Result<(), Broken> {
     world.history.phase(phase);
     world.history.flush()?;
@@ -150,7 +150,7 @@ async fn look(world: &World, phase: &str) -> Result<(), Broken> {
     Ok(())
 }
 
-/// Guests that were acknowledged so far.
+/// Returns the guests that have been acknowledged so far.
 fn told(world: &World) -> Result<BTreeSet<String>, Broken> {
     let folder = world.history.folder();
     let (mut asked, mut told) = (BTreeMap::new(), BTreeSet::new());
@@ -173,7 +173,7 @@ async fn is_known(world: &World, phase: &str, node: usize, player: String) {
     found(world, &format!("guest {phase}"), node, &player, &status);
 }
 
-/// What a node says, if need be after some tries.
+/// Sends a GET request to a node, retrying on connection and server errors.
 pub(super) async fn answer(world: &World, node: usize, path: &str) -> Option<Answer> {
     for _ in 0..TRIES_MAX {
         match Http::get(world.cluster.address(node), path).send(PATIENCE).await {
@@ -184,7 +184,7 @@ pub(super) async fn answer(world: &World, node: usize, path: &str) -> Option<Ans
     None
 }
 
-/// Compares what Redis shows with what there is: nobody is queued, no battle goes on.
+/// Waits until the Redis mirror matches the cluster's queue size and applied index, and records the result.
 async fn mirror(world: &World) {
     let Some(address) = world.cluster.redis_address else { return };
     let began = Instant::now();

@@ -1,5 +1,5 @@
-//! Looks at the cluster from beside it, all the time: how each node says it stands, what its process takes, how
-//! far the mirror in Redis is, and whether somebody died who should not.
+//! Background monitors that sample each node's Raft status and resource usage, the Redis mirror's progress, and
+//! unexpected process exits.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -16,7 +16,7 @@ const FOOTPRINT_EVERY: Duration = Duration::from_secs(2);
 const MIRROR_EVERY: Duration = Duration::from_millis(250);
 const DEATHS_EVERY: Duration = Duration::from_millis(50);
 
-/// Looks until the tasks are dropped.
+/// Starts the monitors, which run until the returned set is dropped.
 pub(crate) fn start(cluster: &Arc<Cluster>) -> JoinSet<()> {
     let mut watchers = JoinSet::new();
     for at in cluster.all() {
@@ -56,13 +56,13 @@ async fn weigh(cluster: Arc<Cluster>, node: usize) {
     }
 }
 
-/// What the files below take on the disk.
+/// Returns the total size of the files under a directory.
 fn folder_bytes(folder: &Path) -> u64 {
     let Ok(items) = std::fs::read_dir(folder) else { return 0 };
     let sizes = items.flatten().map(|item| match item.metadata() {
         Ok(about) if about.is_dir() => folder_bytes(&item.path()),
         Ok(about) => about.len(),
-        // It was removed meanwhile.
+        // The file was removed concurrently.
         Err(_) => 0,
     });
     sizes.sum()

@@ -1,5 +1,4 @@
-//! Runs whose nodes have a bug on purpose. Such a run looks, while it goes on, whether the bug has been noticed already:
-//! what comes afterwards proves nothing more.
+//! Runs with a planted bug. Such a run checks its evidence periodically, and ends as soon as the bug is detected.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -10,29 +9,29 @@ use crate::evidence::Evidence;
 use crate::record::History;
 use crate::workload::Temper;
 
-/// Shortest pause between two looks. It is longer where looking itself takes long: the cluster needs the processor.
+/// Minimum pause between checks. The pause grows with the time that a check takes, to leave CPU for the cluster.
 const LOOK_EVERY: Duration = Duration::from_millis(750);
-/// Pause before the second look at what was seen.
+/// Pause before the check that confirms a violation.
 const SHORTLY: Duration = Duration::from_millis(100);
 
-/// A bug in a run, and whether it is really there.
+/// Configuration of a run's planted bug.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Planting {
-    /// What the server calls it.
+    /// The name by which the server enables the bug.
     pub(crate) bug: &'static str,
-    /// If not, the run is the control.
+    /// Whether the bug is enabled. False for a control run.
     pub(crate) is_there: bool,
-    /// How long each fault lasts.
+    /// Duration of each fault.
     pub(crate) holds: Duration,
-    /// How fighters behave.
+    /// Behaviour of the battle clients.
     pub(crate) temper: Temper,
-    /// The promises that it breaks.
+    /// The invariants that the bug violates.
     pub(crate) breaks: &'static [&'static str],
 }
 
 impl Planting {
-    /// Returns once a promise that this bug breaks is seen to be broken, and seen so again: the record of a run that
-    /// goes on has loose ends, and any of them may look like a breach for a moment.
+    /// Returns once two consecutive checks find the same violation of one of the bug's invariants. The record of a run
+    /// in progress is incomplete, which can briefly look like a violation.
     pub(super) async fn until_noticed(self, history: &History) {
         let mut before = BTreeSet::new();
         loop {
@@ -50,7 +49,7 @@ impl Planting {
         }
     }
 
-    /// What breaks its promises, as far as anything is written.
+    /// Returns the violations of the bug's invariants in the evidence written so far.
     fn seen(self, folder: &Path) -> BTreeSet<String> {
         let Ok(evidence) = Evidence::read(folder) else { return BTreeSet::new() };
         let of_bug = check::ALL.iter().filter(|check| self.breaks.contains(&check.id));

@@ -1,4 +1,4 @@
-//! What every node says of the ratings of those who fought.
+//! Reads the ratings of the players from every node.
 
 use std::collections::BTreeSet;
 
@@ -10,11 +10,11 @@ use crate::broken::Broken;
 use crate::record::{Heard, Line};
 use crate::workload::World;
 
-/// Players who are asked about; of more than that, evenly many.
+/// Maximum number of players queried. A larger set is sampled evenly.
 const PLAYERS_MAX: usize = 300;
 const ASKED_AT_ONCE: usize = 12;
 
-/// Writes it down.
+/// Reads the ratings and records them in the history.
 pub(super) async fn read(world: &World, phase: &str) -> Result<(), Broken> {
     let lines = crate::record::read(world.history.folder())?;
     let fought = lines.into_iter().filter_map(|line| match line {

@@ -1,4 +1,4 @@
-//! What the server itself says that happened in battles by other rules than its own: their reports.
+//! Reads the server's reports of battles with scripted rules.
 
 use std::time::{Duration, Instant};
 
@@ -8,20 +8,20 @@ use crate::client::Http;
 use crate::record::Line;
 use crate::workload::{World, story};
 
-/// Reports in one answer: some are long.
+/// Reports per page. Kept small because some reports are large.
 const PAGE: usize = 5;
 const ANSWER_PATIENCE: Duration = Duration::from_secs(5);
-/// Longest wait for what happened in the last battles: nodes write it down when they have nothing else to do.
+/// Timeout for the latest reports to be complete. Nodes write them when they are otherwise idle.
 const PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// Writes down all of them, as one node tells them. Nobody may be fighting.
+/// Reads all reports from one node and records them in the history. No battle may be in progress.
 pub(super) async fn read(world: &World) {
     let (began, mut page) = (Instant::now(), 0);
     loop {
         let path = format!("/api/v1/battles?limit={PAGE}&offset={}", page * PAGE);
         let answer = Http::get(world.cluster.address(0), path).send(ANSWER_PATIENCE).await;
-        // What has no report is found out when it is looked for.
+        // The checks detect missing reports.
         let Ok(answer) = answer else { return };
         let reports = answer.body["data"].as_array().map(Vec::as_slice).unwrap_or_default();
         let is_written = |report: &Value| report["metadata"]["battleMessages"] != "pending";

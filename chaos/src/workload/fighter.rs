@@ -1,7 +1,7 @@
-//! A player who queues, fights and comes back, on whichever node there is.
+//! A player that queues, plays battles and reconnects through any node.
 //!
-//! Each match is a session of its own, so that what happened to it is a short story. A fighter decides by
-//! what the server tells: he may be matched while he is away, and is told so when he comes back.
+//! Each match uses a new session, which keeps each session's history short. The player acts on the server's events:
+//! they may be matched while disconnected, and are then notified on reconnecting.
 
 mod battle;
 mod queue;
@@ -19,30 +19,30 @@ use super::visit::Visit;
 use crate::client::Event;
 use crate::record::{Call, Class, Heard};
 
-/// Sessions of one player.
+/// Range of the number of sessions per player.
 const SESSIONS: std::ops::Range<usize> = 1..4;
-/// How long somebody waits to be matched before he gives up.
+/// How long a player waits for a match before leaving the queue.
 const MATCH_PATIENCE: Duration = Duration::from_secs(20);
-/// How long nothing may be heard before somebody asks how it stands.
+/// Time without events after which a player polls the battle state.
 const SILENCE: Duration = Duration::from_secs(2);
 
-/// How somebody behaves.
+/// Behaviour of a battle client.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Temper {
-    /// Chances of doing so, each time there is an occasion.
+    /// Probabilities of these actions, applied at each opportunity.
     pub(crate) joins_twice: f64,
     pub(crate) cancels: f64,
     pub(crate) leaves_and_returns: f64,
     pub(crate) retries: f64,
-    /// Chooses once more while the opponent has not chosen, or perhaps just has.
+    /// Probability of submitting another choice, before or just after the opponent chooses.
     pub(crate) changes_mind: f64,
     pub(crate) surrenders: f64,
-    /// Time to think before a choice, milliseconds.
+    /// Range of the think time before a choice, in milliseconds.
     pub(crate) thinks_ms: (u64, u64),
 }
 
 impl Temper {
-    /// Does everything that a client may do.
+    /// Exercises everything that a client may do.
     pub(crate) fn lively() -> Self {
         Self {
             joins_twice: 0.15,
@@ -55,12 +55,12 @@ impl Temper {
         }
     }
 
-    /// Can't decide, and gives up soon: many choices are on their way when a battle ends.
+    /// Often changes choices and surrenders early, so that many choices are in flight when a battle ends.
     pub(crate) fn wavering() -> Self {
         Self { changes_mind: 0.8, surrenders: 0.4, ..Self::lively() }
     }
 
-    /// Plays to the end.
+    /// Plays to the end without cancelling, reconnecting or retrying.
     pub(crate) fn calm() -> Self {
         Self {
             joins_twice: 0.0,
@@ -77,11 +77,11 @@ impl Temper {
 /// How a session ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum End {
-    /// The battle in this room is over, and he was told so.
+    /// The player was notified that the battle in this room has ended.
     Fought { room: String },
-    /// He left the queue, or gave up waiting.
+    /// The player left the queue or timed out waiting.
     Unmatched,
-    /// The run ends.
+    /// The run is stopping.
     Stopped,
 }
 
@@ -91,17 +91,17 @@ pub(crate) struct Fighter {
     temper: Temper,
     queued: bool,
     room: Option<String>,
-    /// What he has seen of the battle there.
+    /// The player's view of the current battle.
     sight: Sight,
     is_ready: bool,
     ended: bool,
-    /// Whether a join was never answered.
+    /// Whether a join has an unknown outcome.
     is_unsure: bool,
-    /// A choice that has had no answer, with its request.
+    /// A choice with an unknown outcome, and its request id.
     unanswered: Option<(Value, String)>,
 }
 
-/// Matches until the run ends.
+/// Plays matches until the run stops.
 pub(super) async fn go_on(mut hand: Hand, temper: Temper) {
     while !hand.world.is_stopping() {
         let Some(guest) = hand.guest().await else { continue };
@@ -131,13 +131,13 @@ impl Fighter {
         }
     }
 
-    /// Begins at a certain node.
+    /// Sets the node to connect to first.
     pub(crate) fn at(mut self, node: usize) -> Self {
         self.visit.node = node;
         self
     }
 
-    /// Queues, fights and hears the end.
+    /// Joins the queue and plays until the battle ends.
     pub(crate) async fn fight(&mut self) -> End {
         let began = Instant::now();
         loop {
@@ -149,7 +149,8 @@ impl Fighter {
                 return End::Stopped;
             }
             if is_leaving {
-                // Whoever went without a word could be matched all the same, and his opponent would wait for him.
+                // Leave the queue explicitly. Otherwise the player could still be matched, and the opponent would wait
+                // for them.
                 if self.queued && self.room.is_none() && self.leaves_queue().await {
                     return End::Stopped;
                 }
@@ -163,7 +164,7 @@ impl Fighter {
                 continue;
             }
             if let Some(room) = self.fight_on().await {
-                // A join that was never answered may have made a place in the queue that is still his.
+                // A join with an unknown outcome may have left a ticket in the queue.
                 if !std::mem::take(&mut self.is_unsure) || self.leaves_queue().await {
                     return End::Fought { room };
                 }
@@ -175,7 +176,7 @@ impl Fighter {
         }
     }
 
-    /// Gets ready if there is a battle, and takes the next thing that he hears. Gives the battle's room once it is over.
+    /// Sends `ready` if a battle needs it, then handles the next event. Returns the battle's room id once it has ended.
     pub(super) async fn fight_on(&mut self) -> Option<String> {
         if self.room.is_some() && !self.is_ready {
             self.get_ready().await;
@@ -187,12 +188,12 @@ impl Fighter {
         Some(room)
     }
 
-    /// Whether he is in a battle, as far as he knows.
+    /// Whether the player believes that they are in a battle.
     pub(super) fn is_fighting(&self) -> bool {
         self.room.is_some()
     }
 
-    /// He fights in this room from now on.
+    /// Enters the battle in this room.
     pub(super) fn enter(&mut self, room: String) {
         if self.room.as_ref() != Some(&room) {
             self.is_ready = false;
@@ -202,7 +203,7 @@ impl Fighter {
         self.queued = false;
     }
 
-    /// Leaves, and gives the hand back.
+    /// Disconnects and returns the client.
     pub(crate) async fn close(self) -> Hand {
         self.visit.close().await
     }
@@ -211,12 +212,12 @@ impl Fighter {
         self.visit.hand.world.is_stopping()
     }
 
-    /// Whether another game than the built-in one is played.
+    /// Whether a scripted game is played instead of the built-in one.
     fn has_own_rules(&self) -> bool {
         !self.visit.hand.world.cluster.make.games.is_empty()
     }
 
-    /// Connects to one node after the other until one lets him in; then asks where he stands.
+    /// Tries nodes in turn until a connection succeeds, then resynchronises the session's state.
     pub(super) async fn come_back(&mut self) -> bool {
         let is_back = self.visit.come_back().await;
         if is_back && (self.queued || self.room.is_some()) {
@@ -225,21 +226,22 @@ impl Fighter {
         is_back
     }
 
-    /// After a lost connection, or a long silence: is there a battle, or still a place in the queue?
+    /// Checks whether the session is in a battle or still queued, after a lost connection or a long time without
+    /// events.
     async fn ask_where_he_stands(&mut self) {
         let done = self.state().await;
         match done.class {
             Class::Ok if self.room.is_some() => self.choose_if_asked().await,
-            // Matched while he was away: he is told in a moment.
+            // The player may have been matched while disconnected. If so, an event follows shortly.
             Class::Ok | Class::Info => {}
-            // Not in a battle. The place in the queue went with the connection, or it is kept for a while and
-            // taken again by the same session.
+            // Not in a battle. The ticket was either removed with the connection, or is suspended until the same
+            // session rejoins.
             Class::Fail if self.room.is_none() => self.queued = false,
             Class::Fail => self.ended = true,
         }
     }
 
-    /// Asks for the battle as he may see it.
+    /// Fetches the player's view of the battle.
     async fn state(&mut self) -> Done {
         let (player, session) = self.visit.whom();
         let whole = parking_lot::Mutex::new(Value::Null);
@@ -255,7 +257,7 @@ impl Fighter {
         done
     }
 
-    /// Writes down what he has come to see.
+    /// Records what has newly become visible to the player.
     fn see(&mut self, look: impl FnOnce(&mut Sight) -> Option<Glimpse>) {
         let Some(room) = self.room.clone().filter(|_| !self.has_own_rules()) else { return };
         if let Some(Glimpse { sequence, seen, open }) = look(&mut self.sight) {
@@ -263,14 +265,14 @@ impl Fighter {
         }
     }
 
-    /// What somebody heard, or that he heard nothing for a while.
+    /// Handles an event, or a timeout if `event` is `None`.
     pub(super) async fn handle(&mut self, event: Option<Event>) {
         let (name, argument) = match event {
             Some(Event::Push(name, argument)) => (name, argument),
             Some(Event::Gone { .. }) => return,
-            // Who was away at the end is told of it by nobody.
+            // A player that was disconnected when the battle ended gets no event for it.
             None if self.room.is_some() => return self.ask_where_he_stands().await,
-            // Only a sign of life: who is matched is told so, and need not find out by asking.
+            // Only a keep-alive. A match must be delivered as an event, so the result is ignored.
             None => return drop(self.state().await),
         };
         let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -298,7 +300,8 @@ impl Fighter {
         }
     }
 
-    /// Takes what has been heard meanwhile: that may be the end of the connection, or a match.
+    /// Handles all queued events, which may include a disconnect or a match. Returns whether the socket is
+    /// disconnected.
     pub(super) async fn socket_is_gone(&mut self) -> bool {
         while let Some(event) = self.visit.heard() {
             self.handle(Some(event)).await;

@@ -1,9 +1,9 @@
-//! Somebody who makes guests through one node, again and again: it shows when the node serves, and each guest
-//! that was acknowledged must be there at the end.
+//! Actor that repeatedly creates guests through one node. It measures the node's availability, and every acknowledged
+//! guest must exist at the end of the run.
 
 use super::hand::Hand;
 
-/// Pause between two tries.
+/// Range of the pause between requests.
 const PAUSE_MS: std::ops::Range<u64> = 60..140;
 
 pub(super) async fn probe(mut hand: Hand, node: usize) {

@@ -1,4 +1,4 @@
-//! How an actor asks: every question is written down before it is sent, and so is what became of it.
+//! An actor's client. It records each request in the history before sending it, and records its outcome afterwards.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -12,18 +12,18 @@ use super::World;
 use crate::client::{Answer, Dial, Http, NoAnswer, NotIn, Npm, Said, Socket};
 use crate::record::{Actor, Call, Class, Line, OpId};
 
-/// Longest wait for an answer over HTTP: what takes longer is not known to have happened.
+/// Timeout for an HTTP request, after which its outcome is unknown.
 pub(crate) const HTTP_PATIENCE: Duration = Duration::from_secs(7);
-/// The same of a socket; the server answers within 5 s, whatever happens.
+/// Timeout for a Socket.IO ack. The server always responds within 5 s.
 pub(crate) const ASK_PATIENCE: Duration = Duration::from_secs(7);
 const CONNECT_PATIENCE: Duration = Duration::from_secs(4);
-/// Pause before somebody who got no answer asks again.
+/// Range of the delay before a retry.
 const AGAIN_MS: std::ops::Range<u64> = 40..200;
-/// Tries of one request.
+/// Maximum number of attempts per request.
 const TRIES_MAX: usize = 60;
 const REQUEST_CHARS: usize = 16;
 
-/// What became of a question.
+/// Result of an operation.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Done {
     pub(crate) class: Class,
@@ -53,7 +53,7 @@ impl Done {
     }
 }
 
-/// A guest who was made.
+/// Credentials of a created guest.
 #[derive(Clone, Debug)]
 pub(crate) struct Guest {
     pub(crate) player: String,
@@ -61,18 +61,18 @@ pub(crate) struct Guest {
     pub(crate) refresh: String,
 }
 
-/// One actor's way to ask.
+/// The client of one actor.
 pub(crate) struct Hand {
     pub(crate) world: World,
     pub(crate) actor: Actor,
     pub(crate) rng: ChaCha8Rng,
-    /// An address of this machine that only this actor uses.
+    /// Source IP address that only this actor uses.
     pub(crate) from: Ipv4Addr,
-    /// The client of its sockets, if it is the official one.
+    /// The official Socket.IO client, if the actor uses it.
     pub(crate) npm: Option<Npm>,
-    /// Number of the team that it queues with.
+    /// Number of the team that the actor queues with.
     pub(crate) team: usize,
-    /// The rule set that it names, if its client knows any: those of the first generation don't.
+    /// The rule set that the actor requests. `None` for a legacy client.
     pub(crate) rule_set: Option<&'static str>,
 }
 
@@ -84,18 +84,18 @@ impl Hand {
         Self { world: world.clone(), actor, rng, from, npm: None, team, rule_set: None }
     }
 
-    /// Any node.
+    /// Returns a random node.
     pub(crate) fn any_node(&mut self) -> usize {
         self.rng.random_range(0..self.world.cluster.size())
     }
 
-    /// Any node but this one, if there is another.
+    /// Returns a random node other than the given one, if there is another.
     pub(crate) fn other_node(&mut self, than: usize) -> usize {
         let size = self.world.cluster.size();
         if size < 2 { than } else { (than + self.rng.random_range(1..size)) % size }
     }
 
-    /// A new id for a request.
+    /// Generates a request id.
     pub(crate) fn request(&mut self) -> String {
         Alphanumeric.sample_string(&mut self.rng, REQUEST_CHARS)
     }
@@ -104,7 +104,7 @@ impl Hand {
         self.rng.random_bool(of)
     }
 
-    /// Waits a little, as people do.
+    /// Sleeps for a random think time.
     pub(crate) async fn think(&mut self, ms: std::ops::Range<u64>) {
         let pause = Duration::from_millis(self.rng.random_range(ms));
         self.world.rest(pause).await;
@@ -119,7 +119,7 @@ impl Hand {
         self.world.history.write(|t| Line::Return { t, op, class, code, out });
     }
 
-    /// Asks over HTTP. `read` sees what is neither 5xx nor 429.
+    /// Sends an HTTP request. `read` interprets every response except 5xx and 429.
     pub(crate) async fn http(
         &self,
         node: usize,
@@ -139,7 +139,7 @@ impl Hand {
         done
     }
 
-    /// Asks over a socket. `read` makes of the data what is written down.
+    /// Emits a Socket.IO event. `read` converts the ack's data into the recorded output.
     pub(crate) async fn ask(
         &self,
         socket: &Socket,
@@ -163,7 +163,7 @@ impl Hand {
         done
     }
 
-    /// Connects, and writes down how that went.
+    /// Connects a socket and records the outcome.
     pub(crate) async fn connect(
         &self,
         node: usize,
@@ -181,13 +181,13 @@ impl Hand {
         (done, socket)
     }
 
-    /// Makes a guest, through one node after the other under one id, until it is made.
+    /// Creates a guest, retrying on other nodes with the same request id.
     pub(crate) async fn guest(&mut self) -> Option<Guest> {
         let (request, mut node) = (self.request(), self.any_node());
         for _ in 0..TRIES_MAX {
             let made = self.make_guest(node, Some(request.clone())).await;
             if let Some(guest) = made {
-                // Whoever asks again gets the same guest.
+                // A repeated request must return the same guest.
                 if self.chance(0.2) {
                     let other = self.other_node(node);
                     self.make_guest(other, Some(request)).await;
@@ -203,7 +203,7 @@ impl Hand {
         None
     }
 
-    /// One try to make a guest.
+    /// Makes one attempt to create a guest.
     pub(crate) async fn make_guest(&self, node: usize, request: Option<String>) -> Option<Guest> {
         let address = self.world.cluster.address(node);
         let http = Http::post(address, "/api/v1/auth/create-guest").request(request.as_deref());
@@ -227,21 +227,21 @@ impl Hand {
         made.into_inner()
     }
 
-    /// Waits before the next try.
+    /// Sleeps before a retry.
     pub(crate) async fn again(&mut self) {
         self.think(AGAIN_MS).await;
     }
 }
 
-/// The code in an answer's body, or its status.
+/// Returns a response's status, followed by the error code in its body if there is one.
 pub(crate) fn code_of(answer: &Answer) -> String {
     let code = answer.body["code"].as_str();
     code.map_or_else(|| answer.status.to_string(), |code| format!("{} {code}", answer.status))
 }
 
-/// Whether the server says that it may have happened, and that a retry is safe.
+/// Whether the error means that the outcome is unknown and a retry is safe.
 fn is_unsure(code: &str, details: &str) -> bool {
-    /// In private rooms the details are a text for people.
+    /// For private rooms the details are human-readable text, so match on the code.
     const OF_PARTIES: &str = "INTERNAL_ERROR";
     const UNSURE: [&str; 3] = [
         "BATTLE_OWNER_TEMP_UNAVAILABLE",

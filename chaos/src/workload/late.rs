@@ -1,14 +1,14 @@
-//! Somebody who repeats requests long after they were answered, through whichever node: between the two there may
-//! have been a restart and a snapshot, and the answer must be the first one all the same.
+//! Actor that repeats requests through any node, long after their replies. It must get the original reply even if a
+//! restart or a snapshot happened in between.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use super::hand::Hand;
 
-/// How old a request is when it is repeated, and again at twice this age and so on.
+/// Minimum time between repetitions of a request.
 const LATE: Duration = Duration::from_secs(3);
-/// Requests in mind; older ones are repeated no more.
+/// Maximum number of requests that are kept for repeating.
 const IN_MIND: usize = 12;
 const PAUSE_MS: std::ops::Range<u64> = 100..250;
 

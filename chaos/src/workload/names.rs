@@ -1,5 +1,5 @@
-//! Three who rename one player and ask for its name, through whichever nodes: a register that must be
-//! linearizable wherever a majority can be reached.
+//! Three actors that concurrently rename one player and read the name through random nodes. The name is a register that
+//! must be linearizable whenever a majority is reachable.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use super::hand::{Done, Guest, Hand, code_of};
 use crate::client::{Answer, Http};
 use crate::record::Call;
 
-/// What each of the three does with one player: few enough for a checker that tries orders.
+/// Operations per actor and player. Kept small for the linearizability checker.
 const DEEDS: usize = 40;
 const PAUSE_MS: std::ops::Range<u64> = 20..120;
 
@@ -31,7 +31,7 @@ pub(super) async fn go_on(world: World, first: u32) {
 }
 
 async fn use_name(mut hand: Hand, guest: Arc<Guest>, round: u64) {
-    // Each player finds other chances.
+    // Use a different part of the RNG stream for each player.
     hand.rng.set_word_pos(u128::from(round) << 32);
     for deed in 0..DEEDS {
         if hand.world.is_stopping() {
@@ -42,7 +42,7 @@ async fn use_name(mut hand: Hand, guest: Arc<Guest>, round: u64) {
             let name = format!("{}-{round}-{deed}", hand.actor);
             let request = hand.request();
             let done = rename(&hand, node, &guest, &name, &request).await;
-            // Who was not answered asks again, and sometimes who was: through another node.
+            // Retry through another node after an unknown outcome, and sometimes after a success.
             if done.class == crate::record::Class::Info || (done.is_ok() && hand.chance(0.2)) {
                 let other = hand.other_node(node);
                 rename(&hand, other, &guest, &name, &request).await;
@@ -64,7 +64,7 @@ async fn rename(hand: &Hand, node: usize, guest: &Guest, name: &str, request: &s
     let call = Call::Rename { player, name: name.to_owned(), request: request.to_owned() };
     hand.http(node, call, http, |answer| match answer.status {
         200 => Done::ok(json!({ "name": answer.body["data"]["playerName"] })),
-        // It was sure that the token counts no more, which is never true here: a finding for the checks.
+        // The server rejected a token that is never revoked here, which the checks will see.
         _ => Done::fail(code_of(answer)),
     })
     .await

@@ -1,4 +1,4 @@
-//! An operator who has another game played. Battles that go on end by the rules they began with.
+//! An operator that switches the active game. Battles in progress finish with the rules that they started with.
 
 use std::time::{Duration, Instant};
 
@@ -9,27 +9,27 @@ use super::hand::{Done, Hand};
 use crate::record::Call;
 
 const ACTOR: u32 = 600;
-/// Longest time until a node has done it: rules are stored on several before anybody plays by them.
+/// Timeout for activating a pack, which must first be stored on several nodes.
 const DONE_WITHIN: Duration = Duration::from_secs(30);
-/// Players who are matched before the new game counts as being played, and the longest wait for them.
+/// Number of matched players after which the new game counts as being played, and the timeout for reaching it.
 const MATCHED: usize = 4;
 const MATCHED_WITHIN: Duration = Duration::from_secs(10);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
-/// Changes the game, by turns.
+/// Rotates between the games.
 pub(crate) struct Operator {
     hand: Hand,
     played: usize,
 }
 
 impl Operator {
-    /// Whoever has several games to offer. A new cluster plays the first one.
+    /// Returns an operator if the run has several games. A new cluster plays the first one.
     pub(crate) fn of(world: &World) -> Option<Self> {
         let has_several = world.cluster.make.games.len() > 1;
         has_several.then(|| Self { hand: Hand::new(world, ACTOR), played: 0 })
     }
 
-    /// Has the next game played, and returns when there are battles of it.
+    /// Activates the next game, and waits until battles of it have started.
     pub(crate) async fn change_game(&mut self) {
         let games = &self.hand.world.cluster.make.games;
         self.played = (self.played + 1) % games.len();
@@ -44,7 +44,7 @@ impl Operator {
         }
     }
 
-    /// Tells any node, which may be dead; true if it is done.
+    /// Sends the command to a random node, which may be down. Returns true on success.
     async fn activate(&mut self, pack: &str) -> bool {
         let node = self.hand.any_node();
         let op = self.hand.invoke(node, Call::Activate { pack: pack.to_owned() });

@@ -1,6 +1,5 @@
-//! Friends who meet in private rooms, which the server calls parties: one opens a room, another one comes by its code, and a
-//! third one watches. They fight once or twice, perhaps under another host, and leave. Each of them decides by what he is
-//! told, through whichever node there is.
+//! Three actors in a private room: one creates it, one joins with its code, and one spectates. They play one or two
+//! battles, possibly with a host transfer, and leave. Each acts on the server's events and may use any node.
 
 mod player;
 mod spectator;
@@ -19,32 +18,32 @@ use super::hand::{Done, Hand};
 use super::visit::Visit;
 use crate::record::{Call, Class, Deed, Party};
 
-/// Battles of one party.
+/// Range of the number of battles per room.
 const BATTLES: std::ops::Range<usize> = 1..3;
-/// Nobody stays for longer, whatever he waits for; who fights does so to the end.
+/// Maximum time that an actor stays in a room. A battle in progress is still played to its end.
 const TOGETHER_MAX: Duration = Duration::from_secs(40);
-/// How long nothing may be heard before somebody asks how it stands.
+/// Time without events after which an actor polls the room's state.
 const SILENCE: Duration = Duration::from_secs(1);
-/// Pause after something that was refused or had no answer, also when the run ends.
+/// Pause after a rejected or unacknowledged request. It applies even while the run is stopping.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What the three have agreed on.
+/// The plan that the three actors share.
 struct Meeting {
-    /// The room's code, once there is one.
+    /// The room code, once the room has been created.
     code: watch::Sender<Option<String>>,
     battles: usize,
-    /// Whether who has opened the room lets the other one decide after the first battle.
+    /// Whether the creator transfers the host role after the first battle.
     hands_over: bool,
     began: Instant,
 }
 
 impl Meeting {
-    /// Whether somebody should go, whatever he waits for.
+    /// Whether the actors should stop waiting and leave.
     fn is_over(&self, world: &World) -> bool {
         world.is_stopping() || self.began.elapsed() > TOGETHER_MAX
     }
 
-    /// The room's code, which is known in a moment.
+    /// Returns the room code, or backs off and returns `None` if it is not known yet.
     async fn code(&self, hand: &mut Hand) -> Option<String> {
         let code = self.code.borrow().clone();
         if code.is_none() {
@@ -54,7 +53,7 @@ impl Meeting {
     }
 }
 
-/// Meets until the run ends.
+/// Runs one private room after another until the run stops.
 pub(super) async fn go_on(world: World, temper: Temper, first: u32) {
     let mut host = Hand::new(&world, first);
     while !world.is_stopping() {
@@ -64,7 +63,7 @@ pub(super) async fn go_on(world: World, temper: Temper, first: u32) {
             hands_over: host.chance(0.5),
             began: Instant::now(),
         });
-        // Each round brings other chances.
+        // Use a different part of the RNG stream for each round.
         let word = host.rng.get_word_pos() << 32;
         let hand = |number: u32| {
             let mut hand = Hand::new(&world, first + number);
@@ -80,7 +79,7 @@ pub(super) async fn go_on(world: World, temper: Temper, first: u32) {
 }
 
 impl Visit {
-    /// Does something in a private room, or with one.
+    /// Performs a private room action.
     async fn act(&self, deed: Deed, party: &str, request: &str, payload: Option<&Value>) -> Done {
         let (player, session) = self.whom();
         let (party, request) = (party.to_owned(), request.to_owned());
@@ -88,7 +87,7 @@ impl Visit {
         self.ask(call, (deed.event(), payload), Value::clone).await
     }
 
-    /// Asks how his private room stands; who knows of none, whether he is in one.
+    /// Fetches the state of the session's private room. If no room is known, checks whether the session is in one.
     async fn look_at_party(&mut self) {
         let (player, session) = self.whom();
         let party = self.party.as_ref().map(|party| party.code.clone());
@@ -104,7 +103,7 @@ impl Visit {
         let call = Call::PartyInfo { player, session, party: party.unwrap_or_default() };
         let done = self.ask(call, (event, payload.as_ref()), read).await;
         if done.class != Class::Info {
-            // Whoever knows a code is told of its room.
+            // The server describes a room to any client that knows its code, so check for membership.
             let own = &self.guest.player;
             let is_inside = |party: &Party| {
                 party.players.iter().chain(&party.spectators).any(|member| member == own)
@@ -114,7 +113,7 @@ impl Visit {
     }
 }
 
-/// A private room as clients are told of it.
+/// Parses the server's description of a private room.
 pub(super) fn told(info: &Value) -> Option<Party> {
     let text = |value: &Value| value.as_str().map(str::to_owned);
     let ids = |members: &Value, wanted: fn(&Value) -> bool| {
@@ -153,6 +152,6 @@ mod tests {
             battle: Some("r".to_owned()),
         };
         assert_eq!(told(&info), Some(expected));
-        assert_eq!(told(&Value::Null), None, "he is in none");
+        assert_eq!(told(&Value::Null), None, "the session is not in a room");
     }
 }

@@ -1,4 +1,5 @@
-//! The battle: ready, choices when asked for, the same choice again through another node, and the end.
+//! A player's part in a battle: sending `ready`, choosing when prompted, retrying choices through another node, and
+//! detecting the end.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -10,7 +11,7 @@ use super::Fighter;
 use crate::record::{Call, Class, Heard};
 use crate::workload::hand::Done;
 
-/// How a player gives up. It is possible in every game, and in those by rules of their own it stands in no list.
+/// Choice type for surrendering. Every game allows it, but scripted games do not list it as a choice.
 const SURRENDER: &str = "surrender";
 
 impl Fighter {
@@ -22,7 +23,7 @@ impl Fighter {
         match done.class {
             Class::Ok => self.is_ready = true,
             Class::Info => self.visit.hand.again().await,
-            // There is nothing to be ready for: what happened is told, or was.
+            // There is no battle to be ready for. An event explains why, or already has.
             Class::Fail => {
                 self.is_ready = true;
                 self.ended |= is_over(&done);
@@ -50,10 +51,10 @@ impl Fighter {
         }
     }
 
-    /// Asks what may be chosen now, and chooses if there is something.
+    /// Fetches the available choices and submits one, if there are any.
     pub(super) async fn choose_if_asked(&mut self) {
         if let Some((choice, request)) = self.unanswered.take() {
-            // Nobody said what became of it: the same request again, wherever he is now.
+            // The choice has an unknown outcome, so retry the same request on the current node.
             self.submit(&choice, request).await;
         }
         let (player, session) = self.visit.whom();
@@ -71,7 +72,8 @@ impl Fighter {
         let Some(choice) = self.pick(&offered) else { return };
         let request = self.visit.hand.request();
         let done = self.submit(&choice, request.clone()).await;
-        // It is refused only when the battle is over, and nothing else tells that to who was away at its end.
+        // A surrender is only rejected once the battle is over. This is the only signal for a player that was
+        // disconnected at the end.
         self.ended |= self.has_own_rules()
             && choice["type"] == SURRENDER
             && done.code.ends_with("INVALID_SELECTION");
@@ -84,8 +86,8 @@ impl Fighter {
         }
     }
 
-    /// Another choice in place of the last one: it may come when the turn, or the battle, is over. False if it was
-    /// not taken.
+    /// Submits a replacement for the last choice, which may arrive after the turn or the battle has ended. Returns
+    /// false if it was not accepted.
     async fn change_his_mind(&mut self, offered: &[Value]) -> bool {
         let (least, longest) = self.temper.thinks_ms;
         self.visit.hand.think(least..longest).await;
@@ -96,7 +98,7 @@ impl Fighter {
 
     fn pick(&mut self, offered: &[Value]) -> Option<Value> {
         if self.has_own_rules() {
-            // Some games are long: at the end of a run nobody plays on.
+            // Some games are long, so always surrender at the end of a run.
             let gives_up = self.is_stopping()
                 || (!offered.is_empty() && self.visit.hand.chance(self.temper.surrenders / 4.0));
             let choice = offered.choose(&mut self.visit.hand.rng).cloned();
@@ -122,7 +124,7 @@ impl Fighter {
     }
 }
 
-/// A message of a battle, as it is written down.
+/// Converts a battle message into its history event.
 pub(in crate::workload) fn heard(room: String, sequence: i64, message: &Value) -> Heard {
     let kind = message["type"].as_str().unwrap_or_default().to_owned();
     let winner = message["data"]["winner"].as_str().filter(|_| kind == "BATTLE_END");
@@ -130,7 +132,7 @@ pub(in crate::workload) fn heard(room: String, sequence: i64, message: &Value) -
     Heard::Battle { room, sequence, kind, story: story(message), winner }
 }
 
-/// A digest of what every viewer of a message must be told alike.
+/// Returns a digest of the parts of a message that must be identical for all viewers.
 pub(crate) fn story(message: &Value) -> String {
     let mut story = DefaultHasher::new();
     let kind = message["type"].as_str().unwrap_or_default();
@@ -138,7 +140,7 @@ pub(crate) fn story(message: &Value) -> String {
     format!("{:016x}", story.finish())
 }
 
-/// Whether a message asks this player to choose.
+/// Whether a message prompts this player to choose.
 fn asks(kind: &str, data: &Value, player: &str) -> bool {
     match kind {
         "TURN_ACTION" | "FORCED_SWITCH" => {
@@ -149,7 +151,7 @@ fn asks(kind: &str, data: &Value, player: &str) -> bool {
     }
 }
 
-/// Whether an answer says that there is no battle any more.
+/// Whether a result indicates that the battle no longer exists.
 pub(super) fn is_over(done: &Done) -> bool {
     let gone = ["BATTLE_NOT_FOUND", "NOT_IN_BATTLE", "ROOM_NOT_FOUND"];
     done.class == Class::Fail && gone.iter().any(|code| done.code.contains(code))

@@ -1,4 +1,4 @@
-//! The queue: joining it, perhaps twice, and thinking better of it.
+//! A player's use of the queue: joining, joining twice, and cancelling.
 
 use std::time::{Duration, Instant};
 
@@ -9,7 +9,7 @@ use crate::record::{Call, Class};
 use crate::workload::hand::Done;
 use crate::workload::team;
 
-/// How long somebody who cancelled looks whether he was matched all the same.
+/// How long a player waits after cancelling to see whether they were matched anyway.
 const LOOK_BACK: Duration = Duration::from_millis(300);
 
 impl Fighter {
@@ -17,7 +17,7 @@ impl Fighter {
         let request = self.visit.hand.request();
         let done = self.join(&request).await;
         if done.class == Class::Info {
-            // The same request through another node, if this one is gone.
+            // Retry the same request, through another node if this one is down.
             self.is_unsure = true;
             self.visit.hand.again().await;
             if self.socket_is_gone().await || self.room.is_some() {
@@ -30,7 +30,7 @@ impl Fighter {
                 self.join_through_another_node(&request).await;
             }
         } else {
-            // These rules may want another team.
+            // The scripted rules may require a different team.
             self.visit.hand.team += usize::from(self.has_own_rules());
             self.visit.hand.again().await;
         }
@@ -51,7 +51,7 @@ impl Fighter {
         done
     }
 
-    /// A second connection of the same session, at another node, which says the same again.
+    /// Repeats the join on a second connection of the same session, to another node.
     async fn join_through_another_node(&mut self, request: &str) {
         let (node, former) = (self.visit.node, self.visit.socket.take());
         self.visit.node = self.visit.hand.other_node(node);
@@ -68,7 +68,7 @@ impl Fighter {
         self.leaves_queue().await
     }
 
-    /// Cancels; true if he was not matched before.
+    /// Leaves the queue. Returns true if the player had not been matched.
     pub(super) async fn leaves_queue(&mut self) -> bool {
         self.cancel().await;
         self.look_back().await
@@ -80,7 +80,7 @@ impl Fighter {
         self.visit.ask(call, ("cancelMatchmaking", None), Value::clone).await
     }
 
-    /// Whether nothing says that he is in a battle.
+    /// Briefly waits for a match event. Returns true if the player is still not in a battle.
     pub(in crate::workload) async fn look_back(&mut self) -> bool {
         let until = Instant::now() + LOOK_BACK;
         while Instant::now() < until && self.room.is_none() && self.visit.socket.is_some() {
