@@ -1,20 +1,20 @@
-//! A backup: the whole replicated state at one index, in one file that needs nothing else.
+//! Backups: the whole replicated state at one index, in one self-contained file.
 //!
 //! ```text
 //! "SV2BACKP"
-//! format   u32
-//! about    length u32, crc32 u32, bytes: whose backup, of which index
-//! pieces   length u32 (1 to 8 MiB), crc32 u32, bytes       (repeated)
-//!          first the machine's snapshot, then the records as peers send them
-//! end      0 u32, crc32 of all pieces u32, number of records u64
+//! format    u32
+//! metadata  length u32, crc32 u32, bytes: cluster, node and index
+//! chunks    length u32 (1 to 8 MiB), crc32 u32, bytes       (repeated)
+//!           first the state machine's snapshot, then the records as they are sent to peers
+//! trailer   0 u32, crc32 of all chunks u32, number of records u64
 //! ```
 //!
-//! All numbers are big-endian. A live node makes a checkpoint, as it does from time to time anyway, and reads
-//! what a peer would be sent: entries are applied meanwhile, and no more than a few pieces are in memory. There
-//! is one such reader at a time, so a backup waits while a peer is getting a snapshot.
+//! All numbers are big-endian. A running node takes a checkpoint, as it does periodically anyway, and streams the data
+//! that it would send to a peer. Entries continue to be applied meanwhile, and only a few chunks are in memory. Only
+//! one such reader runs at a time, so a backup waits while a peer is receiving a snapshot.
 //!
-//! Nothing in the file is believed before its checksum held; a file that is cut, continued or changed
-//! anywhere is refused, and so is one of a newer format or behaviour level.
+//! No data in the file is used before its checksum is verified. A file that is truncated, extended or modified anywhere
+//! is rejected, as is one with a newer format or feature level.
 
 mod reader;
 
@@ -34,41 +34,41 @@ use crate::types::codec::{self, StoredLogId};
 use crate::types::{LogId, SnapshotMeta};
 
 const MAGIC: &[u8; 8] = b"SV2BACKP";
-/// The newest format that this build reads, and the one it writes.
+/// Format version that this build writes, and the newest that it reads.
 const FORMAT: u32 = 1;
-/// Bytes of what is said about a backup.
+/// Maximum size of a backup's metadata.
 const ABOUT_BYTES_MAX: u32 = 64 * 1024;
-/// Bytes of a piece.
+/// Maximum size of a chunk.
 const PIECE_BYTES_MAX: u32 = 8 * 1024 * 1024;
-/// Time for a checkpoint, and for another reader to end.
+/// Timeout for taking a checkpoint and for another reader to finish.
 const BEGIN_PATIENCE: Duration = Duration::from_secs(60);
-/// Pause between two tries to begin.
+/// Delay between attempts to start a backup.
 const BEGIN_PAUSE: Duration = Duration::from_millis(50);
-/// Time after which a checkpoint is asked for once more.
+/// Delay before a checkpoint is requested again.
 const CHECKPOINT_PAUSE: Duration = Duration::from_secs(2);
 
-/// What a backup says of itself.
+/// Metadata of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupAbout {
     /// The cluster's name.
     pub cluster_name: String,
     /// The cluster's id.
     pub cluster: [u8; 16],
-    /// The node that made it.
+    /// The node that created the backup.
     pub node: u64,
-    /// Term of the last entry in it.
+    /// Term of the last included entry.
     pub term: u64,
     /// Leader of that term.
     pub leader: u64,
-    /// Index of that entry: everything acknowledged up to there is in it.
+    /// Index of the last included entry. The backup contains everything acknowledged up to it.
     pub index: u64,
-    /// The behaviour level that a build must know to read it.
+    /// The feature level that a build must support to read the backup.
     pub level: u32,
-    /// When it was made, milliseconds of Unix time by that node's clock.
+    /// Creation time in Unix milliseconds, by that node's clock.
     pub wall_ms: u64,
-    /// The build that made it.
+    /// Version of the build that created the backup.
     pub build: String,
-    /// Bytes of the machine's snapshot.
+    /// Size of the state machine's snapshot.
     pub(crate) machine_bytes: u64,
 }
 
@@ -78,23 +78,23 @@ impl BackupAbout {
     }
 }
 
-/// Why there is no backup.
+/// Error returned when a backup cannot be started.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     /// The node is stopping.
-    #[error("the node is stopping: ask another one")]
+    #[error("the node is shutting down: use another node")]
     Stopped,
-    /// A peer is getting a snapshot, or the disk is too slow. Try again.
-    #[error("the state is being read by somebody else, or the disk is slow: try again later")]
+    /// A peer is receiving a snapshot, or the disk is too slow. Try again.
+    #[error("another snapshot transfer or backup is in progress, or the disk is slow: try again later")]
     Busy,
-    /// What was read is not what was written.
+    /// The stored state could not be read or is corrupt.
     #[error(transparent)]
     Storage(#[from] StorageError),
 }
 
-/// A backup that is being made: the bytes of its file, in order.
+/// A backup in progress, which yields the bytes of its file in order.
 pub struct Backup {
-    /// What it says of itself.
+    /// The backup's metadata.
     pub about: BackupAbout,
     head: Option<Vec<u8>>,
     parts: mpsc::Receiver<Result<Part, StorageError>>,
@@ -102,10 +102,10 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// Begins one of everything that is applied on this node now.
+    /// Starts a backup of everything that this node has applied.
     pub(crate) async fn begin(node: Arc<Node>) -> Result<Self, BackupError> {
         let deadline = Instant::now() + BEGIN_PATIENCE;
-        // On the runtime of consensus, whose timers openraft uses.
+        // Run on the consensus runtime, whose timers openraft uses.
         let handle = node.handle.clone();
         let beginning = handle.spawn(async move { Self::begin_by(&node, deadline).await });
         beginning.await.map_err(|_| BackupError::Stopped)?
@@ -142,18 +142,18 @@ impl Backup {
             term: last.map_or(0, |last| last.leader_id.term),
             leader: last.map_or(0, |last| last.leader_id.node_id),
             index: last.map_or(0, |last| last.index),
-            // The state may be a little older, and of a lower one.
+            // This is an upper bound: the state may be slightly older and at a lower level.
             level: node.levels().in_force,
             wall_ms: u64::try_from(wall.as_millis()).unwrap_or(u64::MAX),
             build: env!("CARGO_PKG_VERSION").to_owned(),
             machine_bytes: outgoing.head.machine_bytes,
         };
         let head = Some(head(&about));
-        tracing::info!(raft.index = about.index, "a backup is being made");
+        tracing::info!(raft.index = about.index, "creating a backup");
         Self { about, head, parts: outgoing.parts, ended: false }
     }
 
-    /// The next bytes of the file; `None` when all of them were given. After an error the file is worthless.
+    /// Returns the next bytes of the file, or `None` at the end. After an error, the file is unusable.
     pub async fn next(&mut self) -> Option<Result<Vec<u8>, StorageError>> {
         if let Some(head) = self.head.take() {
             return Some(Ok(head));
@@ -163,7 +163,7 @@ impl Backup {
         }
         let part = self.parts.recv().await;
         let part = part.unwrap_or_else(|| {
-            Err(StorageError::Stopped("the state could not be read to its end".to_owned()))
+            Err(StorageError::Stopped("reading the state stopped before the end".to_owned()))
         });
         self.ended = !matches!(part, Ok(Part::Piece(_)));
         Some(part.map(|part| match part {
@@ -173,7 +173,7 @@ impl Backup {
     }
 }
 
-/// `None`: not now.
+/// Opens the current snapshot for reading. Returns `None` if it is not available now.
 fn read(stores: &Arc<Stores>) -> Result<Option<(SnapshotMeta, Outgoing)>, StorageError> {
     let Some(file) = stores.snapshots.current() else { return Ok(None) };
     let meta = codec::decode_snapshot_meta(file.meta()).map_err(StorageError::Corrupt)?;
@@ -181,14 +181,14 @@ fn read(stores: &Arc<Stores>) -> Result<Option<(SnapshotMeta, Outgoing)>, Storag
     match Outgoing::read(stores, &file, position) {
         Ok(outgoing) => Ok(Some((meta, outgoing))),
         Err(StorageError::Stopped(why)) => {
-            tracing::debug!(why, "a backup can't begin yet");
+            tracing::debug!(why, "cannot start the backup yet");
             Ok(None)
         }
         Err(error) => Err(error),
     }
 }
 
-/// How a file begins.
+/// Encodes the file header.
 fn head(about: &BackupAbout) -> Vec<u8> {
     let mut bytes = [&MAGIC[..], &FORMAT.to_be_bytes()].concat();
     bytes.extend_from_slice(&piece(&codec::encode(about)));
@@ -196,7 +196,7 @@ fn head(about: &BackupAbout) -> Vec<u8> {
 }
 
 fn piece(bytes: &[u8]) -> Vec<u8> {
-    let length = u32::try_from(bytes.len()).expect("pieces are bounded");
+    let length = u32::try_from(bytes.len()).expect("chunk sizes are bounded");
     [&length.to_be_bytes()[..], &crc32fast::hash(bytes).to_be_bytes(), bytes].concat()
 }
 

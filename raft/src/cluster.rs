@@ -1,4 +1,4 @@
-//! All that the rest of the server knows of consensus: submit, read, look.
+//! The consensus API used by the rest of the server: submitting commands, reading state and inspecting the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -27,26 +27,26 @@ use crate::types::error::{ProposeError, StartError, StopReason};
 use crate::types::members::{Change, Changed, MembersView, Unchanged};
 use crate::types::status::Status;
 
-/// Pause before a node that is about to go says so once more.
+/// Delay before a draining node retries `DrainNode`.
 const DRAIN_AGAIN: Duration = Duration::from_millis(100);
 
-/// The node's handle on the cluster; cheap to clone. When the last one is dropped the node stops as if
-/// it had been killed: nothing acknowledged is lost.
+/// This node's handle to the cluster; cheap to clone. Dropping the last handle stops the node as if it had been killed,
+/// without losing anything that was acknowledged.
 #[derive(Clone)]
 pub struct Cluster(Arc<Node>);
 
 impl Cluster {
-    /// Opens the data folder, recovers, finds or becomes the leader, and announces this process. The
-    /// feed starts with that announcement, after everything that was there before.
+    /// Opens the data directory, recovers, finds or becomes the leader, and announces this process. The effect feed
+    /// starts with that announcement, after all earlier entries.
     pub fn start(config: NodeConfig) -> BoxFuture<'static, Result<(Self, EffectFeed), StartError>> {
-        // As an `async fn` it would be compiled in each crate that calls it, and all of openraft with it.
+        // Boxed because an `async fn` would be compiled, together with all of openraft, in every calling crate.
         Box::pin(async move {
             let (node, gate) = Node::start(&config).await?;
             Self::join_in(config, node, &gate).await
         })
     }
 
-    /// What follows when the node runs.
+    /// Joins the cluster once the node is running.
     pub(crate) async fn join_in(
         config: NodeConfig,
         node: Node,
@@ -56,37 +56,37 @@ impl Cluster {
         Ok((Self(node), feed))
     }
 
-    /// This node.
+    /// Returns this node's id.
     pub fn node(&self) -> NodeId {
         self.0.requests.node()
     }
 
-    /// This process of it: counts the starts of its data folder.
+    /// Returns this process's incarnation, which counts the starts with this data directory.
     pub fn incarnation(&self) -> Incarnation {
         self.0.requests.incarnation()
     }
 
-    /// A new request id. It stays in this node's window until it was submitted and that has ended, or
-    /// until it is given to [`Self::forget`]: an id that is neither holds the window back.
+    /// Allocates a request id. It stays in this node's deduplication window until its submission completes or it is
+    /// passed to [`Self::forget`]. An id that is neither submitted nor released keeps the window from advancing.
     pub fn next_request(&self) -> RequestId {
         self.0.requests.next()
     }
 
-    /// Keeps the answer to a request remembered (`Machine::answered`) for as long as the hold lives, for a
-    /// caller who learns of it from the effect feed alone: where that has a gap, the state still tells.
+    /// Keeps a request's reply cached (`Machine::answered`) while the returned guard lives. A caller that gets the
+    /// result only from the effect feed can then read it from the state if the feed has a gap.
     pub fn hold(&self, request: RequestId) -> Hold {
         self.0.requests.claim(request)
     }
 
-    /// Gives back a request id that will not be submitted.
+    /// Releases a request id that will not be submitted.
     pub fn forget(&self, request: RequestId) {
         self.0.requests.forget(request);
     }
 
-    /// Proposes a command and waits until it is applied here.
+    /// Proposes a command and waits until this node has applied it.
     ///
-    /// Dropping the future takes nothing back: the proposal goes on. Submitting the same id again, at
-    /// the same time or later, does not do it twice.
+    /// Dropping the future does not cancel the proposal. Submitting the same id again, concurrently or later, does not
+    /// apply the command twice.
     pub async fn submit(
         &self,
         request: RequestId,
@@ -96,7 +96,7 @@ impl Cluster {
         self.0.submit(request, command, key).await
     }
 
-    /// The same for a caller whose time has begun to run before.
+    /// Like [`Self::submit`], with an explicit deadline.
     pub async fn submit_by(
         &self,
         deadline: Instant,
@@ -107,7 +107,7 @@ impl Cluster {
         self.0.submit_by(deadline, request, command, key).await
     }
 
-    /// Proposes a command under a request id of its own and gives its typed reply.
+    /// Proposes a command with a new request id and returns its typed reply.
     pub async fn propose<R: Request>(
         &self,
         request: R,
@@ -116,17 +116,17 @@ impl Cluster {
         self.0.propose(request, key).await
     }
 
-    /// Reads this node's state. Short: entries are not applied meanwhile.
+    /// Reads this node's state. Keep the closure short, because it blocks applying entries.
     pub fn read<T>(&self, read: impl FnOnce(&Machine, &dyn Records) -> T) -> Stamped<T> {
         self.0.read(read)
     }
 
-    /// Reads a state that contains everything acknowledged anywhere before this call.
+    /// Reads a state that includes everything acknowledged by any node before this call.
     pub async fn read_linearizable<T>(
         &self,
         read: impl FnOnce(&Machine, &dyn Records) -> T,
     ) -> Result<Stamped<T>, ProposeError> {
-        // On the runtime of consensus, whose timers openraft uses.
+        // Run on the consensus runtime, whose timers openraft uses.
         let confirmed = self.0.handle.spawn(self.0.certainty.clone().ask());
         let abort = confirmed.abort_handle();
         match tokio::time::timeout(self.0.propose_deadline, confirmed).await {
@@ -139,21 +139,21 @@ impl Cluster {
         }
     }
 
-    /// How old this node's knowledge may be: all that was acknowledged anywhere longer ago is applied
-    /// here. `None`: not even that is known yet, or any more since this process has said goodbye and nobody waits for
-    /// it. Grows while no majority is reached.
+    /// Returns the maximum staleness of this node's state: everything acknowledged by any node longer ago is applied
+    /// here. It grows while no quorum is reachable. Returns `None` if no bound is known yet, or if this process is
+    /// leaving and other nodes no longer wait for it.
     pub fn uncertainty(&self) -> Option<Duration> {
         if self.0.leaving.load(Ordering::Acquire) { None } else { self.0.certainty.age() }
     }
 
-    /// Waits until that is less than [`SURE_FOR`](crate::SURE_FOR) again, two seconds at most; false at once where others have
-    /// waited as long in vain.
+    /// Waits up to two seconds for the staleness to drop below [`SURE_FOR`](crate::SURE_FOR). Returns `false`
+    /// immediately if other callers have already waited that long without success.
     pub async fn becomes_sure(&self) -> bool {
         self.uncertainty().is_some() && self.0.certainty.regained().await
     }
 
-    /// Waits until every node that counts has applied this index, which this node has; false if some
-    /// did not say so within `patience`.
+    /// Waits until every live node has applied this index, which this node must already have applied. Returns `false`
+    /// if any node does not confirm within `patience`.
     pub async fn applied_everywhere(&self, index: u64, patience: Duration) -> bool {
         let others = self.others();
         let asked = others.len();
@@ -162,12 +162,13 @@ impl Cluster {
         applied.is_ok_and(|applied| applied.len() == asked)
     }
 
-    /// Hears what other nodes [`tell`](Self::tell) from here on; false if somebody listens already.
+    /// Registers the listener for notices that other nodes send with [`tell`](Self::tell). Returns `false` if one is
+    /// already registered.
     pub fn listen(&self, listener: Listener) -> bool {
         self.0.notices.listen(listener)
     }
 
-    /// The other nodes that count.
+    /// Returns the other live nodes.
     pub fn others(&self) -> Vec<NodeId> {
         let me = self.node();
         self.read(|machine, _| {
@@ -177,8 +178,8 @@ impl Cluster {
         .value
     }
 
-    /// Tells these nodes something beside the log, all at once, and gives the answers that came within
-    /// `patience`. It may get lost, and who has not answered may have heard it.
+    /// Sends a notice to these nodes concurrently, bypassing the Raft log, and returns the replies received within
+    /// `patience`. Delivery is not guaranteed, and a node that did not reply may still have received it.
     pub async fn tell(
         &self,
         to: Vec<NodeId>,
@@ -195,7 +196,7 @@ impl Cluster {
         self.0.handle.spawn(telling).await.unwrap_or_default()
     }
 
-    /// What tells this cluster from all others: drawn when it was formed.
+    /// Returns the cluster's unique id, generated randomly when the cluster was formed.
     pub fn id(&self) -> Option<u128> {
         let state = self.0.replica.read();
         let members = state.members.membership().nodes();
@@ -203,12 +204,12 @@ impl Cluster {
         ids.find(|id| *id != 0)
     }
 
-    /// The log time, as well as it is known here.
+    /// Returns this node's estimate of the current log time.
     pub fn log_time(&self) -> LogTime {
         self.0.clock.read(ground::now())
     }
 
-    /// How this node sees the cluster.
+    /// Returns this node's view of the cluster.
     pub fn status(&self) -> Status {
         let node = &self.0;
         let applied = self.read(|_, _| ()).index;
@@ -216,23 +217,23 @@ impl Cluster {
         look::status(&node.raft, applied, self.node(), self.incarnation(), started)
     }
 
-    /// What this process has counted since its start.
+    /// Returns this process's metrics since it started.
     pub fn figures(&self) -> Figures {
         self.0.counters.read()
     }
 
-    /// Gives the lead to another node, if this one leads. Tells who leads then; `None` if that is nobody else
-    /// within `patience`.
+    /// Transfers leadership to another node if this one is the leader. Returns the new leader, or `None` if no other
+    /// node leads within `patience`.
     pub async fn hand_over(&self, patience: Duration) -> Option<NodeId> {
         let (raft, own) = (self.0.raft.clone(), self.node().0);
         let handing = async move { succession::hand_over(&raft, own, None, patience).await };
-        // On the runtime of consensus, whose timers openraft uses.
+        // Run on the consensus runtime, whose timers openraft uses.
         self.0.handle.spawn(handing).await.ok().flatten().map(NodeId)
     }
 
-    /// Says that this process is about to stop: it is no home of battles any more, and all else goes on.
-    /// False if that is not in the log within `patience`; it is tried again until then, as the cluster may be
-    /// without a leader for a moment, or so young that it takes no such command yet.
+    /// Announces that this process is about to stop. It stops coordinating battles but otherwise keeps working. Returns
+    /// `false` if the command is not committed within `patience`. It is retried until then, because the cluster may
+    /// briefly have no leader or may not have reached the required feature level yet.
     pub async fn drain(&self, patience: Duration) -> bool {
         let (node, incarnation) = (self.node(), self.incarnation());
         let drained = async {
@@ -243,8 +244,9 @@ impl Cluster {
         tokio::time::timeout(patience, drained).await.is_ok()
     }
 
-    /// Says goodbye: this process is counted out at once, so that others take over what it did. Nothing more
-    /// can be proposed here. False if nobody said so within `patience`; then its silence will tell.
+    /// Marks this process dead immediately, so that other nodes take over its work. No further commands can be proposed
+    /// here. Returns `false` if this is not confirmed within `patience`; the process is then marked dead once it stops
+    /// responding.
     pub async fn leave(&self, grace_ms: u64, patience: Duration) -> bool {
         self.0.leaving.store(true, Ordering::Release);
         let (node, incarnation) = (self.node(), self.incarnation());
@@ -252,56 +254,55 @@ impl Cluster {
         matches!(tokio::time::timeout(patience, gone).await, Ok(Ok(_)))
     }
 
-    /// Whether there are other nodes, or are to be.
+    /// Returns whether the cluster has, or is configured to have, other nodes.
     pub fn has_peers(&self) -> bool {
         self.0.has_peers()
     }
 
-    /// Changes the membership, whoever leads, within a time.
+    /// Changes the membership through the current leader, with a timeout.
     pub async fn change(&self, change: Change, patience: Duration) -> Result<Changed, Unchanged> {
         self.0.change(change, patience).await
     }
 
-    /// Who is in the cluster, as the leader knows it, or else as this node does.
+    /// Returns the cluster's members as seen by the leader, or else by this node.
     pub async fn members(&self) -> MembersView {
         self.0.members().await
     }
 
-    /// Whether this node was removed from its cluster.
+    /// Returns whether this node has been removed from its cluster.
     pub fn is_removed(&self) -> bool {
         self.0.is_removed()
     }
 
-    /// The behaviour levels, as this node knows them.
+    /// Returns the feature levels known to this node.
     pub fn levels(&self) -> Levels {
         self.0.levels()
     }
 
-    /// Raises the behaviour level to the highest one of this build; gives the level in force then.
+    /// Raises the feature level to the highest that this build supports, and returns the resulting active level.
     pub async fn upgrade(&self) -> Result<u32, UpgradeError> {
         self.0.upgrade().await
     }
 
-    /// From here on new battles are played with this pack.
+    /// Makes this the pack for new battles.
     pub async fn activate_pack(&self, pack: PackRef) -> Result<(), UpgradeError> {
         self.0.activate_pack(pack).await
     }
 
-    /// Begins a backup of everything that is applied here now.
+    /// Starts a backup of everything that this node has applied.
     pub async fn backup(&self) -> Result<Backup, BackupError> {
         Backup::begin(self.0.clone()).await
     }
 
-    /// Waits until the node has stopped, and says why. Unless it was asked to, the process must exit
-    /// with an error: nothing is proposed or applied here any more.
+    /// Waits until the node has stopped and returns the reason. Unless the stop was requested, the process must exit
+    /// with an error, because nothing is proposed or applied any more.
     pub async fn stopped(&self) -> StopReason {
         let mut reason = self.0.stop.clone();
         let stopped = reason.wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone());
         stopped.unwrap_or(StopReason::Shutdown)
     }
 
-    /// Stops the node in order: what is queued for the disk is written, and the data folder can be
-    /// opened again when this returns.
+    /// Shuts the node down gracefully and flushes queued writes. The data directory can be reopened once this returns.
     pub async fn shutdown(&self) {
         self.0.shutdown().await;
     }

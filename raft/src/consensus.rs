@@ -1,8 +1,8 @@
-//! Consensus: openraft on a disk of ours and on ways of ours to its peers, and all that is asked of it.
+//! Consensus: openraft with this crate's storage and transport, and the tasks that drive it.
 //!
-//! Proposals come in by `batcher.rs`, on a follower they go on by `forward.rs`; `reads.rs` knows whether anything is
-//! missing here. `pace.rs` and `succession.rs` decide when a node stands for election, `snapshots.rs` when the log is
-//! cut, and `look.rs` says how things stand.
+//! Proposals enter through `batcher.rs`, and followers forward them with `forward.rs`. `reads.rs` tracks how fresh this
+//! node's state is. `pace.rs` and `succession.rs` decide when a node starts an election, `snapshots.rs` decides when
+//! the Raft log is purged, and `look.rs` reports the status.
 
 pub(crate) mod batcher;
 mod convoy;
@@ -30,10 +30,10 @@ use crate::state::Replica;
 use crate::state::applier::Work;
 use crate::types::TypeConfig;
 
-/// openraft, running.
+/// Handle to the running openraft instance.
 pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
 
-/// Starts openraft on a disk.
+/// Starts openraft on this storage.
 pub(crate) async fn start(
     disk: &Disk,
     node: u64,
@@ -47,7 +47,7 @@ pub(crate) async fn start(
     match disk {
         Disk::Folder(stores) => {
             let log = LogAdapter::new(Arc::clone(stores), replica);
-            // All of consensus is compiled for each kind of log, and a simulation has no folder.
+            // All of openraft is compiled once per log type, so simulation builds leave out the unused on-disk log.
             #[cfg(feature = "simulation")]
             return {
                 drop(log);

@@ -1,4 +1,4 @@
-//! One run: nodes, players and what goes wrong, on one thread and by one seed.
+//! One simulation run: nodes, players and faults, on one thread and determined by one seed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Range, RangeInclusive};
@@ -23,32 +23,33 @@ use crate::shared::Shared;
 use crate::trace::{self, Shown, note_change};
 
 const PLAYERS: RangeInclusive<u64> = 4..=8;
-/// A cluster of five now and then.
+/// Probability that a run has five nodes instead of three.
 const FIVE_NODES: f64 = 0.2;
-/// The longest that nodes may take to come together when nothing goes wrong any more, milliseconds.
+/// Time allowed for the nodes to converge after all faults are healed, in milliseconds.
 const SETTLE_MS: u64 = 30_000;
-/// From a vote to the power cut that waited for it, milliseconds: whoever could tell of it has done so.
+/// Delay between a vote and the armed power cut, in milliseconds. Long enough for a node to send the unsynced vote to
+/// its peers.
 const VOTED_MS: u64 = 40;
-/// When the simulated world begins, milliseconds of Unix time.
+/// Start of simulated time, in Unix milliseconds.
 const EPOCH_MS: u64 = 1_700_000_000_000;
-/// The longest sync of a disk that nothing is wrong with, milliseconds: another one in each run.
+/// Range for the maximum sync duration of a healthy disk, in milliseconds. Chosen once per run.
 const SYNC_MS: Range<u64> = 2..30;
-/// The longest way of a message at the beginning of a run, milliseconds.
+/// Range for the initial maximum message latency, in milliseconds.
 const LATENCY_MS: Range<u64> = 2..12;
-/// The same from the end of all faults on.
+/// Maximum message latency after all faults are healed.
 const HEALED_LATENCY: Duration = Duration::from_millis(5);
-/// From one snapshot to the next, and behind one, entries.
+/// Ranges for the number of entries between snapshots, and for the number kept behind a snapshot.
 const SNAPSHOT_ENTRIES: Range<u64> = 20..300;
 const KEEP_ENTRIES: Range<u64> = 10..200;
-/// Bytes on their way in one direction of a connection, in writes.
+/// Maximum number of writes in flight in one direction of a connection.
 const TCP_WRITES_MAX: usize = 1 << 16;
-/// More than any run takes.
+/// Upper bound on simulated time, which no run reaches.
 const RUN_MAX: Duration = Duration::from_secs(3_600);
 const GRACE_MS: u64 = 1_000;
 const NODE_GONE_AFTER_MS: u64 = 1_000;
 const PROPOSE_DEADLINE: Duration = Duration::from_secs(2);
 
-/// What a run shall be.
+/// Configuration of a run.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Run {
     pub(crate) seed: u64,
@@ -56,16 +57,16 @@ pub(crate) struct Run {
     pub(crate) shown: Shown,
 }
 
-/// What came of it.
+/// Result of a run.
 pub(crate) struct Report {
     pub(crate) digest: u64,
     pub(crate) lines: u64,
-    /// What ran, in figures.
+    /// Summary of the run's statistics.
     pub(crate) summary: String,
     pub(crate) violation: Option<String>,
 }
 
-/// The state of the world outside the nodes.
+/// State of the simulated environment outside the nodes.
 struct World<'a> {
     sim: Sim<'a>,
     nodes: u64,
@@ -73,21 +74,21 @@ struct World<'a> {
     shared: Shared,
     cuts: Cuts,
     down: BTreeMap<u64, Crash>,
-    /// Machines that lose power when their node votes.
+    /// Hosts that lose power when their node votes.
     armed: BTreeMap<u64, Armed>,
-    /// How often each directed way is cut, and each pair held.
+    /// Number of active partitions per directed link, and of active holds per pair of nodes.
     cut: BTreeMap<(u64, u64), u32>,
     held: BTreeMap<(u64, u64), u32>,
     is_held: BTreeSet<(u64, u64)>,
-    /// Of a disk that nothing is wrong with.
+    /// Sync duration of a healthy disk.
     sync_ms: Range<u64>,
     counts: Counts,
 }
 
-/// A machine that is to lose power.
+/// A power cut that is armed to trigger on a vote.
 struct Armed {
     down_ms: u64,
-    /// When its node's vote was first seen, milliseconds.
+    /// Time at which the unsynced vote was first seen, in milliseconds.
     voted_at: Option<u64>,
 }
 
@@ -101,7 +102,7 @@ struct Counts {
 
 static PANICS: AtomicUsize = AtomicUsize::new(0);
 
-/// Runs a seed to its end.
+/// Runs one seed to completion.
 pub(crate) fn run(run: Run) -> Report {
     trace::show(run.shown);
     if run.shown == Shown::Everything {
@@ -173,7 +174,7 @@ impl World<'_> {
         Self { sim, nodes, disks, shared, cuts, down, armed, cut, held, is_held, sync_ms, counts }
     }
 
-    /// Lets the players in, and whoever waits for the end.
+    /// Starts the players and the task that waits for convergence.
     fn let_in(&mut self, seed: u64, players: u64) {
         let (shared, nodes) = (self.shared.clone(), self.nodes);
         self.sim.client("players", async move {
@@ -186,7 +187,7 @@ impl World<'_> {
         });
     }
 
-    /// Lets time pass, with everything that happens in it.
+    /// Steps the simulation and applies the fault schedule until the run ends.
     fn pass(&mut self, plan: &[(u64, Change)]) {
         let mut plan = plan.iter().peekable();
         let mut starts: BTreeMap<u64, u64> = BTreeMap::new();
@@ -214,14 +215,14 @@ impl World<'_> {
                 return;
             }
             if PANICS.load(Ordering::Relaxed) > 0 {
-                return self.shared.judge(|judge| judge.violated("something panicked".into()));
+                return self.shared.judge(|judge| judge.violated("a task panicked".into()));
             }
             if now > HEALED_MS + SETTLE_MS {
-                let what = "the nodes did not come together after everything was healed";
+                let what = "the nodes did not converge after all faults were healed";
                 return self.shared.judge(|judge| judge.violated(what.into()));
             }
             if let Err(error) = self.sim.step() {
-                return self.shared.judge(|judge| judge.violated(format!("a node ended: {error}")));
+                return self.shared.judge(|judge| judge.violated(format!("a node stopped: {error}")));
             }
         }
     }
@@ -257,7 +258,7 @@ impl World<'_> {
         self.arrange_ways();
     }
 
-    /// Cuts the power where a vote was waited for. Gives when these nodes start again.
+    /// Triggers the armed power cuts of nodes that have voted. Returns those nodes with their restart times.
     fn cut_at_votes(&mut self, now: u64) -> Vec<(u64, u64)> {
         let (disks, mut struck) = (&self.disks, Vec::new());
         self.armed.retain(|node, armed| {
@@ -278,7 +279,7 @@ impl World<'_> {
         struck
     }
 
-    /// A dead process's sockets are closed by its kernel; a machine without power says nothing.
+    /// Crashes a node. The kernel closes a killed process's sockets, whereas a host without power sends nothing.
     fn crash(&mut self, node: u64, how: Crash) {
         self.down.insert(node, how);
         self.arrange_ways();
@@ -292,7 +293,7 @@ impl World<'_> {
             Crash::PowerCut => self.counts.power_cuts += 1,
         }
         self.counts.lost_writes += lost;
-        note_change!("n{node} is down, {lost} writes are lost");
+        note_change!("n{node} is down; {lost} writes were lost");
     }
 
     fn start(&mut self, node: u64) {
@@ -302,7 +303,7 @@ impl World<'_> {
     }
 
     fn heal(&mut self) {
-        note_change!("everything is healed");
+        note_change!("all faults are healed");
         self.cut.clear();
         self.held.clear();
         self.armed.clear();
@@ -317,7 +318,7 @@ impl World<'_> {
         self.shared.end();
     }
 
-    /// Brings the simulated network to what is cut, held and without power.
+    /// Updates the simulated network to match the current partitions, holds and power cuts.
     fn arrange_ways(&mut self) {
         let without_power = |node: u64| self.down.get(&node) == Some(&Crash::PowerCut);
         let mut cuts = BTreeSet::new();
@@ -353,9 +354,8 @@ impl World<'_> {
         let [entries, acknowledged, inputs, rooms] = self.shared.judge(|judge| judge.figures());
         let Counts { kills, power_cuts, lost_writes, cuts } = self.counts;
         let summary = format!(
-            "{} nodes, {entries} entries, {acknowledged} answers, {rooms} rooms, {inputs} choices; \
-             {kills} kills, {power_cuts} power cuts, {lost_writes} lost writes, {cuts} cut ways; \
-             {} ms",
+            "{} nodes, {entries} entries, {acknowledged} replies, {rooms} rooms, {inputs} selections; {kills} \
+             kills, {power_cuts} power cuts, {lost_writes} lost writes, {cuts} partitions; {} ms",
             self.nodes,
             trace::now_ms(),
         );

@@ -1,4 +1,4 @@
-//! The simulation itself: it repeats itself, finds what is wrong, and finds nothing where nothing is.
+//! Tests of the simulation itself: it is deterministic, detects planted defects, and reports no false violations.
 
 use std::collections::BTreeSet;
 use std::process::{Command, Output};
@@ -8,7 +8,7 @@ fn simulate(arguments: &[&str]) -> Output {
     simulation.args(arguments).output().expect("the simulation starts")
 }
 
-/// What it says of each seed, in the order of the seeds.
+/// Returns the output lines of all seeds, sorted.
 fn runs(output: &Output) -> Vec<String> {
     let text = String::from_utf8_lossy(&output.stdout);
     let mut runs: Vec<String> =
@@ -26,10 +26,10 @@ fn a_seed_gives_the_same_run_in_another_process_while_nodes_die_and_are_cut_off(
     assert_eq!(one, other);
     let digests: BTreeSet<&str> =
         one.iter().filter_map(|run| run.split([' ', ',']).nth(2)).collect();
-    assert_eq!(digests.len(), 4, "other seeds give other runs: {digests:?}");
-    let quiet = [" 0 kills", " 0 power cuts", " 0 lost writes", " 0 cut ways"];
+    assert_eq!(digests.len(), 4, "different seeds must give different runs: {digests:?}");
+    let quiet = [" 0 kills", " 0 power cuts", " 0 lost writes", " 0 partitions"];
     for what in quiet {
-        assert!(!one.iter().all(|run| run.contains(what)), "nothing of this happened:{what}");
+        assert!(!one.iter().all(|run| run.contains(what)), "every run reported{what}");
     }
 }
 
@@ -45,7 +45,7 @@ fn is_found(defect: &str) {
     assert!(output.status.success(), "{:#?}", runs(&output));
     let how_to = format!(" PLANTED={defect}");
     let is_told = |line: &String| line.contains("make sim SEED=") && line.ends_with(&how_to);
-    assert!(runs(&output).iter().any(is_told), "it says how to see it again");
+    assert!(runs(&output).iter().any(is_told), "the output must include the command to reproduce the failure");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Reads a backup's file, and believes nothing in it before its checksum held.
+//! Reads a backup file, verifying each checksum before using the data.
 
 use std::io::{self, Read};
 
@@ -9,47 +9,48 @@ use crate::disk::checkpoint::{self, MACHINE_BYTES_MAX};
 use crate::disk::pieces::Part;
 use crate::types::codec;
 
-/// A file, piece by piece.
+/// Reads a backup file chunk by chunk.
 pub(crate) struct Reader<R> {
     file: R,
-    /// What it says of itself.
+    /// The backup's metadata.
     pub(crate) about: BackupAbout,
     ended: bool,
 }
 
 impl<R: Read> Reader<R> {
-    /// Reads how it begins; says why it is no backup that this build could restore.
+    /// Reads the header. Returns an error if the file is not a backup that this build can restore.
     pub(crate) fn open(mut file: R) -> Result<Self, String> {
-        let magic: [u8; 8] = take(&mut file).map_err(|_| "it is no backup of this server")?;
+        let magic: [u8; 8] = take(&mut file).map_err(|_| "the file is not a backup of this server")?;
         if &magic != MAGIC {
-            return Err("it is no backup of this server".to_owned());
+            return Err("the file is not a backup of this server".to_owned());
         }
         let format = u32::from_be_bytes(take(&mut file)?);
         if format > FORMAT {
             return Err(format!(
-                "it has format {format}, this version reads formats up to {FORMAT}: use the version that \
-                 made it, or a newer one"
+                "the file has format {format}, but this version only reads formats up to {FORMAT}: use the \
+                 version that created it, or a newer one"
             ));
         }
         if format != FORMAT {
-            return Err(damaged("its format"));
+            return Err(damaged("invalid format version"));
         }
         let length = u32::from_be_bytes(take(&mut file)?);
         let about = checked(&mut file, length, ABOUT_BYTES_MAX)?;
         let about: BackupAbout = codec::decode(&about)?;
         if about.level > LATEST_LEVEL {
             return Err(format!(
-                "it is of behaviour level {} (build {}), this version knows {LATEST_LEVEL}: use a newer one",
+                "the file requires feature level {} (build {}), but this version only supports level \
+                 {LATEST_LEVEL}: use a newer version",
                 about.level, about.build
             ));
         }
         if about.machine_bytes > MACHINE_BYTES_MAX || about.index == 0 {
-            return Err(damaged("what it says of itself"));
+            return Err(damaged("invalid metadata"));
         }
         Ok(Self { file, about, ended: false })
     }
 
-    /// The next part as a peer would send it; `None` behind the end, and nothing follows.
+    /// Returns the next part as a peer would send it, or `None` after the end. Data after the trailer is an error.
     pub(crate) fn next(&mut self) -> Result<Option<Part>, String> {
         if self.ended {
             return Ok(None);
@@ -63,23 +64,23 @@ impl<R: Read> Reader<R> {
         let records = u64::from_be_bytes(take(&mut self.file)?);
         match self.file.read(&mut [0]) {
             Ok(0) => {}
-            Ok(_) => return Err(damaged("something behind its end")),
+            Ok(_) => return Err(damaged("unexpected data after the end")),
             Err(error) => return Err(error.to_string()),
         }
         self.ended = true;
         Ok(Some(Part::End { crc, records }))
     }
 
-    /// Reads it to its end without keeping anything but the machine, which is decoded.
+    /// Verifies the whole file. Only the state machine's snapshot is buffered, in order to decode it.
     pub(crate) fn check(mut self) -> Result<BackupAbout, String> {
         let (mut hash, mut count) = (crc32fast::Hasher::new(), 0);
         let mut machine = Vec::new();
-        let wanted = usize::try_from(self.about.machine_bytes).map_err(|_| damaged("a length"))?;
+        let wanted = usize::try_from(self.about.machine_bytes).map_err(|_| damaged("invalid length"))?;
         while let Some(part) = self.next()? {
             match part {
                 Part::Piece(bytes) => {
                     hash.update(&bytes);
-                    // The machine's pieces end where it ends.
+                    // The snapshot ends on a chunk boundary.
                     if machine.len() < wanted {
                         machine.extend_from_slice(&bytes);
                         continue;
@@ -89,20 +90,20 @@ impl<R: Read> Reader<R> {
                         checkpoint::read_record(&mut bytes).map_err(|error| error.to_string())?
                     {
                         if !(1..=serverv2_storage::RECORD_KEY_MAX).contains(&key.len()) {
-                            return Err(damaged("a record's key"));
+                            return Err(damaged("invalid record key"));
                         }
                         count += 1;
                     }
                 }
                 Part::End { crc, records } => {
                     if crc != hash.clone().finalize() || records != count {
-                        return Err(damaged("the whole of it"));
+                        return Err(damaged("the overall checksum or record count does not match"));
                     }
                 }
             }
         }
         if machine.len() != wanted {
-            return Err(damaged("the machine in it"));
+            return Err(damaged("the state machine snapshot has the wrong size"));
         }
         Snapshot::decode(&machine).map_err(|error| error.to_string())?;
         Ok(self.about)
@@ -115,28 +116,28 @@ fn take<const N: usize>(file: &mut impl Read) -> Result<[u8; N], String> {
     Ok(bytes)
 }
 
-/// A length was read; the checksum and the bytes follow.
+/// Reads the checksum and the data that follow a length, and verifies them.
 fn checked(file: &mut impl Read, length: u32, max: u32) -> Result<Vec<u8>, String> {
     let crc = u32::from_be_bytes(take(file)?);
     if length > max {
-        return Err(damaged("a length"));
+        return Err(damaged("invalid length"));
     }
     let mut bytes = Vec::new();
     file.take(u64::from(length)).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
     if bytes.len() != length as usize {
         return Err(cut(&io::ErrorKind::UnexpectedEof.into()));
     }
-    if crc32fast::hash(&bytes) == crc { Ok(bytes) } else { Err(damaged("a checksum")) }
+    if crc32fast::hash(&bytes) == crc { Ok(bytes) } else { Err(damaged("checksum mismatch")) }
 }
 
 fn cut(error: &io::Error) -> String {
     if error.kind() == io::ErrorKind::UnexpectedEof {
-        "it ends too early: it is cut off, or was never finished".to_owned()
+        "unexpected end of file: the backup is truncated or was never finished".to_owned()
     } else {
         error.to_string()
     }
 }
 
 fn damaged(what: &str) -> String {
-    format!("it is damaged: {what} is not what was written")
+    format!("the file is corrupt: {what}")
 }

@@ -1,4 +1,4 @@
-//! Files that are whole, cut, changed and somebody else's.
+//! Tests with intact, truncated, modified and foreign backup files.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -6,7 +6,7 @@ use serverv2_machine::{Machine, Snapshot};
 
 use super::*;
 
-/// A file of an empty machine and a few records, in pieces of this size.
+/// Builds a backup of an empty state machine and a few records, in chunks of this size.
 fn file(about: impl FnOnce(&mut BackupAbout), piece_bytes: usize) -> Vec<u8> {
     let machine = Snapshot::without_records(&Machine::new()).encode();
     let mut said = BackupAbout {
@@ -57,7 +57,7 @@ fn a_file_that_is_cut_anywhere_or_continued_is_refused() {
         check(&whole[..length]).expect_err("cut");
     }
     let why = check(&[&whole[..], &[0]].concat()).unwrap_err();
-    assert!(why.contains("behind its end"), "{why}");
+    assert!(why.contains("after the end"), "{why}");
 }
 
 #[test]
@@ -77,16 +77,16 @@ fn pieces_that_are_missing_doubled_or_exchanged_are_refused() {
     let whole = file(|_| (), 1 << 20);
     let records: Vec<usize> = (1..=3).map(|back| whole.len() - 16 - back * 24).collect();
     let (end, record) = (whole.len() - 16, 24);
-    assert!(check(&[&whole[..records[0]], &whole[end..]].concat()).is_err(), "one is missing");
+    assert!(check(&[&whole[..records[0]], &whole[end..]].concat()).is_err(), "a chunk is missing");
     let doubled = [&whole[..end], &whole[end - record..]].concat();
-    assert!(check(&doubled).is_err(), "one is there twice");
+    assert!(check(&doubled).is_err(), "a chunk is duplicated");
     let exchanged = [
         &whole[..records[1]],
         &whole[records[0]..end],
         &whole[records[1]..records[0]],
         &whole[end..],
     ];
-    assert!(check(&exchanged.concat()).is_err(), "two are exchanged");
+    assert!(check(&exchanged.concat()).is_err(), "two chunks are swapped");
 }
 
 #[test]
@@ -96,9 +96,9 @@ fn newer_formats_and_levels_and_other_files_are_refused_by_name() {
     let why = check(&newer).unwrap_err();
     assert!(why.contains("format 2") && why.contains("a newer one"), "{why}");
     let why = check(&file(|about| about.level = 99, 64)).unwrap_err();
-    assert!(why.contains("behaviour level 99"), "{why}");
+    assert!(why.contains("feature level 99"), "{why}");
     for foreign in [&b"SV2SNAP1 and so on"[..], b"", b"x"] {
-        assert_eq!(check(foreign).unwrap_err(), "it is no backup of this server");
+        assert_eq!(check(foreign).unwrap_err(), "the file is not a backup of this server");
     }
     for machine_bytes in [0, 1, u64::MAX] {
         assert!(check(&file(|about| about.machine_bytes = machine_bytes, 64)).is_err());

@@ -1,4 +1,5 @@
-//! Recovery, seen before a new process announces itself: nothing was added, so nothing may differ.
+//! Tests of recovery, observed before the new process announces itself. No entry has been added by then, so the state
+//! must be identical.
 
 use std::path::Path;
 
@@ -8,7 +9,7 @@ use serverv2_machine::{CreatePlayer, Digest, NanoId, PackRef, PlayerId, Tick};
 use super::*;
 use crate::state::Replica;
 
-/// Time for a snapshot and for the log to be purged behind it.
+/// Timeout for a snapshot to be taken and the Raft log to be purged.
 const DEADLINE: Duration = Duration::from_secs(30);
 
 fn config(dir: &Path) -> NodeConfig {
@@ -36,7 +37,7 @@ async fn a_restart_from_a_snapshot_and_a_purged_log_gives_an_equal_digest() {
     }
     let deadline = Instant::now() + DEADLINE;
     while cluster.status().purged == 0 {
-        assert!(Instant::now() < deadline, "nothing is purged: {:?}", cluster.status());
+        assert!(Instant::now() < deadline, "the Raft log was not purged: {:?}", cluster.status());
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     cluster.propose(Tick, None).await.unwrap();
@@ -50,7 +51,7 @@ async fn a_restart_from_a_snapshot_and_a_purged_log_gives_an_equal_digest() {
         let metrics = metrics.borrow_watched();
         (metrics.snapshot, metrics.purged)
     };
-    assert!(snapshot.is_some() && purged.is_some(), "it did not come from the log alone");
+    assert!(snapshot.is_some() && purged.is_some(), "expected recovery from a snapshot");
     assert!(purged < snapshot);
 }
 

@@ -1,14 +1,14 @@
-//! Group commit: many proposals, one entry.
+//! Group commit: batches many proposals into one entry.
 //!
-//! Proposals wait in a bounded queue. Up to [`UNDER_WAY_MAX`] entries are under way at a time; when one of them is
-//! applied, whatever waits becomes the next one, up to the machine's bounds of an entry. A lone proposal leaves
-//! at once, unless it is one of a storm of sessions (`convoy.rs`), and under load the entries grow by themselves. Entries leave
-//! in the order of their proposals; one that has to be sent again may come behind later ones.
+//! Proposals wait in a bounded queue. Up to [`UNDER_WAY_MAX`] entries are in flight at a time. When one is applied, the
+//! waiting proposals become the next entry, up to the state machine's entry limits. A single proposal is sent
+//! immediately unless it is part of a burst of session commands (`convoy.rs`), and under load the entries grow
+//! automatically. Entries are sent in proposal order, but a retried entry may be committed after later ones.
 //!
-//! A proposal lives on its own from the moment it is queued: a caller that goes away or gives up does
-//! not take it back, and its request stays open until its fate is known here. A fresh leader refuses
-//! with "no leader known" for a moment; an entry that was refused before it was appended is stamped
-//! anew and proposed again with the same request ids, until its proposals' deadline.
+//! Once queued, a proposal is independent of its caller. Dropping the caller does not withdraw it, and its request
+//! stays open until this node knows the outcome. A new leader briefly rejects entries with "no leader known". An entry
+//! that was rejected before being appended is restamped and proposed again with the same request ids, until its
+//! proposals' deadline.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -33,9 +33,10 @@ use crate::state::log_clock::LogClock;
 use crate::state::requests::{Hold, Requests};
 use crate::types::error::{ProposeError, StopReason};
 
-/// Bytes of an entry beside its proposals: format, lengths, one floor.
+/// Space reserved for an entry's overhead: the format version, lengths and one floor.
 const ENTRY_HEAD_BYTES: usize = 256;
-/// Entries under way: so many that a quiet node keeps nobody waiting, and so few that those of a busy one are large.
+/// Maximum number of entries in flight: enough that proposals do not wait under light load, and few enough that entries
+/// are large under heavy load.
 const UNDER_WAY_MAX: usize = 4;
 const RETRY_FIRST: Duration = Duration::from_millis(2);
 const RETRY_MAX: Duration = Duration::from_millis(100);
@@ -44,22 +45,22 @@ const WAITING: u8 = 0;
 const PROPOSED: u8 = 1;
 const CANCELLED: u8 = 2;
 
-/// Whether a proposal may have left, seen from both sides of the queue.
+/// Tracks whether a proposal may have been sent. Shared by the caller and the batcher.
 #[derive(Default)]
 pub(crate) struct Phase(AtomicU8);
 
 impl Phase {
-    /// The caller gives up. True: it never left and never will.
+    /// Cancels the proposal. Returns `true` if it was never sent and never will be.
     pub(crate) fn cancel(&self) -> bool {
         self.change(WAITING, CANCELLED) || self.0.load(Ordering::SeqCst) == CANCELLED
     }
 
-    /// It leaves, again perhaps. False: it was cancelled.
+    /// Marks the proposal as sent, possibly not for the first time. Returns `false` if it was cancelled.
     fn leave(&self) -> bool {
         self.change(WAITING, PROPOSED) || self.0.load(Ordering::SeqCst) == PROPOSED
     }
 
-    /// It was refused before it was appended.
+    /// Marks the proposal as waiting again, after it was rejected before being appended.
     fn come_back(&self) {
         self.change(PROPOSED, WAITING);
     }
@@ -69,34 +70,34 @@ impl Phase {
     }
 }
 
-/// A proposal in the queue or under way.
+/// A queued or in-flight proposal.
 pub(crate) struct Pending {
     proposal: Proposal,
     bytes: usize,
-    /// It shares an entry with no other.
+    /// Whether the proposal needs an entry of its own.
     alone: bool,
     deadline: Instant,
     phase: Arc<Phase>,
     refused: oneshot::Sender<ProposeError>,
-    /// The request stays open as long as this lives.
+    /// Keeps the request open while the proposal exists.
     _hold: Hold,
 }
 
-/// What the caller keeps of it.
+/// The caller's handle to a pending proposal.
 pub(crate) struct Ticket {
     pub(crate) phase: Arc<Phase>,
     pub(crate) refused: oneshot::Receiver<ProposeError>,
 }
 
 impl Pending {
-    /// Wraps a command; refuses one that is too large.
+    /// Wraps a command, or rejects it if it is too large.
     pub(crate) fn new(
         hold: Hold,
         command: Command,
         client_key: Option<ScopedKey>,
         deadline: Instant,
     ) -> Result<(Self, Ticket), ProposeError> {
-        // Measured with the longest stamps there are.
+        // Measure the size with the largest possible timestamps.
         let proposal = Proposal {
             request: hold.request(),
             client_key,
@@ -120,7 +121,7 @@ impl Pending {
     }
 
     fn refuse(self, error: ProposeError) {
-        // A caller that has gone away does not listen.
+        // The caller may have dropped its receiver.
         let _ = self.refused.send(error);
     }
 }
@@ -136,7 +137,7 @@ pub(crate) struct Batcher {
 }
 
 impl Batcher {
-    /// Runs until the queue's senders are gone or consensus stops.
+    /// Runs until all senders of the queue are dropped or consensus stops.
     pub(crate) async fn run(self, queue: mpsc::Receiver<Pending>) {
         let (mut under_way, mut waiting) = (FuturesUnordered::new(), Waiting::new(queue));
         loop {
@@ -152,7 +153,7 @@ impl Batcher {
                 },
             };
             let mut committing = Box::pin(self.commit(batch));
-            // Begun here and now, so that it is in front of the next one.
+            // Poll once now, so that this entry is submitted before the next.
             match poll!(&mut committing) {
                 Poll::Ready(true) => {}
                 Poll::Ready(false) => break,
@@ -162,14 +163,14 @@ impl Batcher {
         let Waiting { mut queue, taken, .. } = waiting;
         queue.close();
         refuse_stopped(taken);
-        // Each of them notices by itself that this is the end.
+        // Each in-flight batch detects the shutdown by itself.
         while under_way.next().await.is_some() {}
         while let Some(pending) = queue.recv().await {
             refuse_stopped([pending]);
         }
     }
 
-    /// Proposes a batch until it is applied or none of it is left; false when consensus has stopped.
+    /// Proposes a batch until it is applied or no proposal is left in it. Returns `false` if consensus has stopped.
     async fn commit(&self, mut batch: Vec<Pending>) -> bool {
         let mut pause = RETRY_FIRST;
         loop {
@@ -185,7 +186,8 @@ impl Batcher {
             if let Some(leader) = self.forwarder.other_leader(&self.raft) {
                 match self.forwarder.forward(&self.raft, leader, self.entry(&batch)).await {
                     Fate::Committed(index) => {
-                        // The callers wait for this node's own applier.
+                        // Keep the requests open until this node has applied the entry, which is what the callers wait
+                        // for.
                         let replica = self.replica.clone();
                         tokio::spawn(async move {
                             replica.applied_at_least(index).await;
@@ -193,7 +195,7 @@ impl Batcher {
                         });
                         return true;
                     }
-                    // It may be committed all the same; the request ids make a second copy harmless.
+                    // The entry may still be committed. The request ids make a duplicate harmless.
                     Fate::Unknown => {}
                     Fate::Refused => batch.iter().for_each(|pending| pending.phase.come_back()),
                 }
@@ -203,11 +205,10 @@ impl Batcher {
             match self.raft.client_write(stamp(self.entry(&batch), &self.clock)).await {
                 Ok(_) => return true,
                 Err(RaftError::APIError(ClientWriteError::LogEntryDiscarded(_))) => {
-                    // It may still be committed by another leader; the request ids make a second
-                    // copy harmless.
+                    // Another leader may still commit the entry. The request ids make a duplicate harmless.
                 }
                 Err(RaftError::APIError(refused)) => {
-                    tracing::debug!(%refused, "an entry was refused before it was appended");
+                    tracing::debug!(%refused, "an entry was rejected before it was appended");
                     batch.iter().for_each(|pending| pending.phase.come_back());
                 }
                 Err(RaftError::Fatal(fatal)) => {
@@ -220,9 +221,9 @@ impl Batcher {
         }
     }
 
-    /// A pause before the next try, cut short when somebody else leads.
+    /// Waits before the next attempt with exponential backoff, and returns early if the leader changes.
     async fn rest(&self, pause: &mut Duration, led_by: Option<u64>) {
-        // A pause that is over and a leader that changed are both reasons to try.
+        // Retry on either a timeout or a leader change.
         let _ = tokio::time::timeout(*pause, leader_changes(&self.raft, led_by)).await;
         *pause = (*pause * 2).min(RETRY_MAX);
     }
@@ -235,10 +236,10 @@ impl Batcher {
     }
 }
 
-/// Proposals that are in no entry yet.
+/// Proposals that are not in an entry yet.
 struct Waiting {
     queue: mpsc::Receiver<Pending>,
-    /// The oldest ones, at most as many as an entry holds.
+    /// The oldest proposals, at most one entry's worth.
     taken: VecDeque<Pending>,
     convoys: Convoys,
 }
@@ -248,7 +249,7 @@ impl Waiting {
         Self { queue, taken: VecDeque::new(), convoys: Convoys::new() }
     }
 
-    /// Those of the next entry; `None`: nothing will come. Nothing is lost if this is dropped while it waits.
+    /// Returns the proposals for the next entry, or `None` once the queue is closed. Cancel safe.
     async fn next(&mut self) -> Option<Vec<Pending>> {
         if self.taken.is_empty() {
             self.taken.push_back(self.queue.recv().await?);
@@ -278,7 +279,7 @@ impl Waiting {
     }
 }
 
-/// Consensus has stopped: what has not left never will.
+/// Fails proposals after consensus has stopped. Those that were not sent never will be.
 fn refuse_stopped(batch: impl IntoIterator<Item = Pending>) {
     for pending in batch {
         let never_left = pending.phase.cancel();
@@ -286,7 +287,7 @@ fn refuse_stopped(batch: impl IntoIterator<Item = Pending>) {
     }
 }
 
-/// Lets go of proposals that were cancelled or whose deadline has passed.
+/// Removes proposals that were cancelled or whose deadline has passed, and marks the rest as sent.
 fn still_wanted(batch: Vec<Pending>) -> Vec<Pending> {
     let now = Instant::now();
     let mut wanted = Vec::with_capacity(batch.len());

@@ -1,19 +1,19 @@
-//! Where many come and go, their sessions go to the log with whatever goes next.
+//! Throttles entries that only open or close sessions. During a burst, these commands are batched with the next entry.
 //!
-//! An entry costs each node a sync, however little it holds. So clients that do nothing but connect would keep all disks busy,
-//! and the choices of those who play would wait behind them. Entries that hold nothing but sessions are therefore rationed.
+//! Every entry costs each node a sync, however small it is. Without a rate limit, clients that only connect would keep
+//! all disks busy and delay the inputs of running battles.
 
 use std::time::Duration;
 
 use serverv2_machine::Command;
 use tokio::time::Instant;
 
-/// So many such entries may leave at once, and one more for each [`PERIOD`] that passes.
+/// Burst size: the number of such entries that may be sent at once. The allowance refills by one per [`PERIOD`].
 pub(super) const ALONE_MAX: u32 = 200;
-/// The longest that a session waits for company.
+/// Refill period, and the longest time that a session command waits to be batched.
 pub(super) const PERIOD: Duration = Duration::from_millis(100);
 
-/// Whether a command only opens or closes a session.
+/// Returns whether a command only opens or closes a session.
 pub(super) fn can_wait(command: &Command) -> bool {
     matches!(
         command,
@@ -21,9 +21,9 @@ pub(super) fn can_wait(command: &Command) -> bool {
     )
 }
 
-/// The ration.
+/// Rate limiter for session-only entries.
 pub(super) struct Convoys {
-    /// When all that have left are made up for.
+    /// Time at which the allowance is fully refilled.
     rested: Instant,
 }
 
@@ -32,7 +32,7 @@ impl Convoys {
         Self { rested: Instant::now() }
     }
 
-    /// Lets one leave, or says how long it has to wait.
+    /// Takes a permit for one entry, or returns how long to wait for one.
     pub(super) fn leave(&mut self) -> Result<(), Duration> {
         let now = Instant::now();
         let rested = self.rested.max(now) + PERIOD;

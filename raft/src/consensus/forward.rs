@@ -1,9 +1,9 @@
-//! A follower's proposals on their way to the leader, and its questions to it.
+//! Forwards a follower's proposals and read index requests to the leader.
 //!
-//! A batch goes as it is, with its request ids and the node's floor; the leader stamps and proposes it.
-//! Its answer only says what happened before the commit: callers are answered by this node's own
-//! applier. When the answer does not come, or another leader is known, nothing is certain, and the
-//! same ids are sent again: the machine applies each once.
+//! A batch is sent unchanged, with its request ids and the node's floor, and the leader stamps and proposes it. The
+//! leader's reply only reports whether the entry was committed; callers get their results from this node's own applier.
+//! If no reply arrives or the leader changes, the outcome is unknown and the same ids are sent again. The state machine
+//! applies each only once.
 
 use std::time::Duration;
 
@@ -16,37 +16,37 @@ use crate::transport::link::Link;
 use crate::transport::message::{Request, Response};
 use crate::transport::peers::Peers;
 
-/// Longest wait for a leader's answer before the batch is sent again.
+/// Timeout for the leader's reply, after which the batch is sent again.
 const FORWARD_PATIENCE: Duration = Duration::from_secs(2);
-/// Longest wait for the leader's word on a read.
+/// Timeout for the leader's reply to a read index request.
 const READ_PATIENCE: Duration = Duration::from_secs(2);
 
-/// What is known of a forwarded batch.
+/// Outcome of forwarding a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fate {
-    /// It is in the log at this index.
+    /// The batch was committed at this index.
     Committed(u64),
-    /// It was not taken.
+    /// The batch was not accepted.
     Refused,
-    /// It may have been taken.
+    /// The batch may have been accepted.
     Unknown,
 }
 
-/// The way from this node to whoever leads.
+/// Sends requests from this node to the current leader.
 pub(crate) struct Forwarder {
     peers: Option<Peers>,
     node: u64,
-    /// Connections that nobody uses now: each carries one question at a time.
+    /// Idle connections. Each carries one request at a time.
     idle: Mutex<Vec<Link>>,
 }
 
 impl Forwarder {
-    /// Without peers there is nobody else to lead.
+    /// Creates a forwarder. Without peers, no other node can be the leader.
     pub(crate) fn new(node: u64, peers: Option<Peers>) -> Self {
         Self { peers, node, idle: Mutex::default() }
     }
 
-    /// The leader, if it is known and another node.
+    /// Returns the leader if it is known and is another node.
     pub(crate) fn other_leader(&self, raft: &Raft) -> Option<u64> {
         let leader = leader(raft)?;
         (leader != self.node && self.peers.is_some()).then_some(leader)
@@ -61,12 +61,12 @@ impl Forwarder {
                 Some(Response::Forward(None)) => Fate::Refused,
                 Some(_) | None => Fate::Unknown,
             },
-            // Its answer is worth nothing any more.
+            // The old leader's reply is no longer useful.
             () = leader_changes(raft, Some(leader)) => Fate::Unknown,
         }
     }
 
-    /// The index that a linearizable read must have applied, by the leader's word.
+    /// Requests from the leader the index that a linearizable read must wait for.
     pub(crate) async fn read_index(&self, leader: u64) -> Option<u64> {
         match self.ask(leader, Request::ReadIndex, READ_PATIENCE).await {
             Some(Response::ReadIndex(index)) => index,
@@ -77,18 +77,18 @@ impl Forwarder {
     async fn ask(&self, leader: u64, request: Request, patience: Duration) -> Option<Response> {
         let mut link = self.link(leader)?;
         let answered = link.call(&request, patience).await;
-        // It connects anew if it has to.
+        // The link reconnects if necessary.
         self.idle.lock().push(link);
         match answered {
             Ok(response) => Some(response),
             Err(error) => {
-                tracing::debug!(%error, "the leader gave no answer");
+                tracing::debug!(%error, "no reply from the leader");
                 None
             }
         }
     }
 
-    /// A connection to this leader; those to a former one end.
+    /// Returns a connection to this leader and closes those to previous leaders.
     fn link(&self, leader: u64) -> Option<Link> {
         let mut idle = self.idle.lock();
         idle.retain(|link| link.peer() == leader);
@@ -96,14 +96,14 @@ impl Forwarder {
     }
 }
 
-/// Who leads, as this node knows.
+/// Returns the current leader, as far as this node knows.
 pub(crate) fn leader(raft: &Raft) -> Option<u64> {
     raft.server_metrics().borrow_watched().current_leader
 }
 
-/// Waits until somebody else leads than this one, or nobody.
+/// Waits until the known leader differs from `from`.
 pub(crate) async fn leader_changes(raft: &Raft, from: Option<u64>) {
-    // The others change with each entry.
+    // Watch the server metrics, because the full metrics change with every entry.
     let mut metrics = raft.server_metrics();
     while metrics.borrow_watched().current_leader == from {
         if metrics.changed().await.is_err() {

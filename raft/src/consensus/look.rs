@@ -1,4 +1,4 @@
-//! How this node sees the cluster: by openraft's published figures, and by what is applied here.
+//! This node's view of the cluster, from openraft's metrics and the locally applied state.
 
 use std::collections::BTreeMap;
 
@@ -13,11 +13,11 @@ use crate::types::LogId;
 use crate::types::members::{MemberView, MembersView};
 use crate::types::status::{SavedVote, Status};
 
-/// Entries that a node may have to apply still and count as ready: there is always something under way.
+/// Maximum number of unapplied entries with which a node counts as ready. Some are always in flight.
 const READY_LAG_MAX: u64 = 1_000;
 
-/// Looks at openraft's published figures; waits for nothing. They come a little after the fact, so
-/// what is applied is asked of the applier.
+/// Builds the status from openraft's metrics, without waiting. The metrics lag slightly, so the applied index comes
+/// from the applier.
 pub(crate) fn status(
     raft: &Raft,
     applied: u64,
@@ -26,7 +26,7 @@ pub(crate) fn status(
     started: bool,
 ) -> Status {
     let metrics = raft.metrics();
-    // The borrow is short: openraft waits for it when it publishes.
+    // Keep this borrow short, because it blocks openraft from publishing.
     let metrics = metrics.borrow_watched();
     let leader = metrics.current_leader.map(NodeId);
     let index = |id: Option<LogId>| id.map_or(0, |id| id.index);
@@ -49,9 +49,9 @@ pub(crate) fn status(
     }
 }
 
-/// Who is in the cluster, as a leader sees it; other nodes know less. Waits for nothing.
+/// Returns the cluster's members, without waiting. Only the leader has the replication details.
 pub(crate) fn members(raft: &Raft, replica: &Replica, own: u64) -> MembersView {
-    // One after the other, so that no lock is held while another is waited for.
+    // Take the locks one at a time, so that none is held while waiting for another.
     let metrics = raft.metrics().borrow_watched().clone();
     let state = replica.read();
     let (applied, level) = (state.applied.map_or(0, |at| at.index), state.machine.level());

@@ -1,7 +1,8 @@
-//! How openraft reaches peers: each of its clients is a [`Link`] of its own.
+//! openraft's network implementation. Each of its clients has its own [`Link`].
 //!
-//! A peer that can't be reached or answers nonsense is *unreachable*: openraft backs off, and counts no vote, not even
-//! a trial one. One that is late is asked again at once. A node never connects to itself; openraft does not ask it to.
+//! A peer that cannot be reached or sends an invalid reply is *unreachable*: openraft backs off and counts neither a
+//! vote nor a pre-vote from it. A request that times out is retried immediately. A node never connects to itself,
+//! because openraft never requests that.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::Future;
@@ -32,43 +33,43 @@ use crate::transport::peers::Peers;
 use crate::types::codec;
 use crate::types::{LogId, Member, TypeConfig, Vote};
 
-/// Time for a follower to store entries: a slow disk is no lost peer.
+/// Timeout for a follower to store entries. It is long so that a slow disk is not mistaken for a lost peer.
 const APPEND_PATIENCE: Duration = Duration::from_secs(2);
-/// Time for the answer to a heartbeat, beyond twice what the way takes: whoever answers may be busy.
+/// Timeout for a heartbeat reply, on top of twice the round-trip time. It allows for a busy peer.
 const HEARTBEAT_PATIENCE: Duration = Duration::from_millis(150);
-/// Time for a peer to say whether it has what it was sent.
+/// Timeout for a peer to confirm that it has applied a snapshot.
 const HAS_PATIENCE: Duration = Duration::from_secs(3);
 
-/// What became of some entries.
+/// Result of one append request in a stream.
 type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
-/// What openraft makes its clients with.
+/// Factory for openraft's network clients.
 pub(crate) struct Network {
     peers: Peers,
-    /// By peer; as many as there ever were members.
+    /// Connection state by peer, with one entry for every member there has ever been.
     reaches: BTreeMap<u64, Arc<Reach>>,
-    /// Who is getting snapshots.
+    /// The peers that are receiving snapshots.
     pub(crate) receivers: Arc<Receivers>,
-    /// Whence snapshots come; weak, as the node's end must not wait for whoever holds this.
+    /// The source of snapshots. Weak, so that shutdown does not wait for the holder of this reference.
     stores: Weak<Stores>,
 }
 
-/// The way to one peer.
+/// openraft's network client for one peer.
 pub(crate) struct Peer {
     link: Link,
     stores: Weak<Stores>,
     reach: Arc<Reach>,
     receivers: Arc<Receivers>,
-    /// The position of a snapshot that was sent, and nobody knows whether it came.
+    /// Position of a snapshot that was sent but not acknowledged.
     unanswered: Option<u64>,
 }
 
-/// How a peer is reached, so that the log says when that changes and not each time.
+/// Tracks a peer's reachability, so that changes are logged instead of every failure.
 #[derive(Default)]
 pub(crate) struct Reach {
-    /// It is not there, or its answers come too late.
+    /// Active while the peer is unreachable or times out.
     trouble: Lasting,
-    /// A connection that a vote went over: the next one is wanted soon.
+    /// A connection kept from the last vote request, because another is likely to follow soon.
     spare: Mutex<Option<Link>>,
 }
 
@@ -76,7 +77,7 @@ impl Reach {
     fn tell<T>(&self, peer: u64, called: &Result<T, CallError>) {
         let error = match called {
             Ok(_) if self.trouble.over() => {
-                return tracing::info!(peer, "a peer is reached again");
+                return tracing::info!(peer, "peer is reachable again");
             }
             Ok(_) => return,
             Err(error) => error,
@@ -84,15 +85,15 @@ impl Reach {
         let is_late = matches!(error, CallError::Late(_));
         let Some(times) = self.trouble.met(&is_late) else { return };
         if is_late {
-            tracing::warn!(peer, times, "a peer is late");
+            tracing::warn!(peer, times, "peer timed out");
         } else {
-            tracing::warn!(peer, times, %error, "a peer is not reached");
+            tracing::warn!(peer, times, %error, "peer is unreachable");
         }
     }
 }
 
 impl Network {
-    /// Over these ways, with the snapshots of these stores.
+    /// Creates a network that uses these peers and reads snapshots from these stores.
     pub(crate) fn new(peers: Peers, stores: Weak<Stores>) -> Self {
         Self { peers, reaches: BTreeMap::new(), receivers: Arc::default(), stores }
     }
@@ -102,7 +103,8 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Peer;
 
     async fn new_client(&mut self, target: u64, member: &Member) -> Peer {
-        // The change that brings this member may not be applied yet, nor be without it.
+        // Record the address now: the membership change that adds this member may not be applied yet, and may need this
+        // member to commit.
         self.peers.places.told(target, &member.address);
         let reach = self.reaches.entry(target).or_default().clone();
         let link = self.peers.link_once_known(target);
@@ -111,9 +113,9 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 }
 
-/// An answer to another question than the one that was asked.
+/// Returns the error for a reply that does not match the request.
 fn foreign() -> Unreachable<TypeConfig> {
-    Unreachable::new(&std::io::Error::other("the peer answers another question"))
+    Unreachable::new(&std::io::Error::other("the peer's reply does not match the request"))
 }
 
 impl RaftNetworkV2<TypeConfig> for Peer {
@@ -137,7 +139,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         }
     }
 
-    /// Entries follow each other without waiting for the answers; so does the word that they are committed.
+    /// Pipelines entries and commit index updates without waiting for replies.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -175,7 +177,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                     (Err(error), _) => (false, Err(lost(&error))),
                 }
             });
-            // What follows a refusal was sent in vain.
+            // End the stream after a rejection, because the later requests cannot succeed.
             let answers = answers.scan(true, |goes_on, (is_whole, answer)| {
                 let told = std::mem::replace(goes_on, is_whole).then_some(answer);
                 std::future::ready(told)
@@ -227,7 +229,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         let Outgoing { head, parts } = match self.outgoing(&snapshot.snapshot, position) {
             Ok(outgoing) => outgoing,
             Err(error) => {
-                tracing::debug!(peer = self.link.peer(), %error, "a snapshot can't be sent now");
+                tracing::debug!(peer = self.link.peer(), %error, "cannot send a snapshot now");
                 return Err(Unreachable::new(&error).into());
             }
         };
@@ -243,12 +245,12 @@ impl RaftNetworkV2<TypeConfig> for Peer {
                 Ok(Response::Snapshot(response)) => {
                     receiving.got_it = true;
                     let ms = began.elapsed().as_millis();
-                    tracing::info!(peer = node, raft.index = position, ms, "a snapshot was sent");
+                    tracing::info!(peer = node, raft.index = position, ms, "sent a snapshot");
                     Ok(response)
                 }
                 Ok(_) => Err(foreign().into()),
                 Err(error) => {
-                    tracing::info!(peer = node, %error, "a snapshot was sent and not answered");
+                    tracing::info!(peer = node, %error, "sent a snapshot but got no reply");
                     self.unanswered = Some(position);
                     Err(Unreachable::new(&error).into())
                 }
@@ -257,7 +259,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
     }
 }
 
-/// A node is getting a snapshot for as long as this lives.
+/// Guard that marks a node as receiving a snapshot.
 struct Receiving {
     receivers: Arc<Receivers>,
     node: u64,
@@ -278,7 +280,7 @@ impl Peer {
     fn outgoing(&self, snapshot: &Shot, position: u64) -> Result<Outgoing, StorageError> {
         match snapshot {
             Shot::File(file) => {
-                let stopping = || StorageError::Stopped("this node is stopping".to_owned());
+                let stopping = || StorageError::Stopped("this node is shutting down".to_owned());
                 Outgoing::read(&self.stores.upgrade().ok_or_else(stopping)?, file, position)
             }
             #[cfg(feature = "simulation")]
@@ -292,7 +294,7 @@ impl Peer {
         called
     }
 
-    /// Sends a heartbeat, whose answer takes the peer no work: it comes when the way allows, or is lost.
+    /// Sends a heartbeat. The reply costs the peer no work, so it arrives within about one round trip or is lost.
     async fn beat(&mut self, request: &Request) -> Result<Response, CallError> {
         let connected = self.link.be_connected().await;
         if connected.is_err() {
@@ -309,7 +311,7 @@ impl Peer {
         answered
     }
 
-    /// Whether the peer has all up to this position.
+    /// Returns whether the peer has applied everything up to this position.
     async fn has(&mut self, position: u64) -> bool {
         let asked = self.call(&Request::AwaitApplied(position), HAS_PATIENCE).await;
         matches!(asked, Ok(Response::Applied(true)))
@@ -336,7 +338,7 @@ impl Peer {
         }
     }
 
-    /// What openraft is told of a call without an answer.
+    /// Converts a failed call to an openraft error.
     fn lost(
         &self,
         action: RPCTypes,

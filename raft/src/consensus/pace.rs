@@ -1,12 +1,13 @@
-//! The pulse of consensus: how often a leader is heard, and how long its silence is borne.
+//! Heartbeat and election timers.
 //!
-//! openraft has timers of its own, with one time for every peer, which is either too short for a far one or too long
-//! for a near one. They are off. Here a leader sends its heartbeats, and a follower stands for election when it has
-//! not heard the leader for longer than the way between the two explains ([`Distances`]). openraft's promise to a
-//! leader (its lease) lasts as long as the farthest peer could need; a follower that has waited long enough lets go of
-//! it, as it does for a leader whose process is gone (`succession.rs`).
+//! openraft's own timers are disabled, because they use one timeout for all peers, which is either too short for a
+//! distant peer or too long for a nearby one. Instead, this module sends the leader's heartbeats, and starts an
+//! election on a follower that has received nothing from the leader for longer than their round-trip time explains
+//! ([`Distances`]). openraft's leader lease is long enough for the most distant peer. A follower whose timeout has
+//! expired releases the lease early, as it does when the leader's process has exited (`succession.rs`).
 //!
-//! The same pulse moves the log clock: a process that stands still has none (`state/log_clock.rs`).
+//! The same timer advances the log clock, so log time does not advance while the process is paused
+//! (`state/log_clock.rs`).
 //!
 //! [`Distances`]: crate::transport::distance::Distances
 
@@ -31,30 +32,30 @@ use crate::transport::handshake::Identity;
 use crate::types::error::StopReason;
 use crate::types::{TypeConfig, Vote};
 
-/// Looks in the time of a heartbeat, and the longest time between two.
+/// Number of timer ticks per heartbeat interval, and the maximum time between ticks.
 const LOOKS: u32 = 4;
 const LOOK_PERIOD_MAX: Duration = Duration::from_millis(25);
-/// Heartbeats of the leader that may fail to come.
+/// Number of leader heartbeats that may be missed.
 const MISSED_MAX: u32 = 3;
-/// Whoever did not look for so long stood still itself, and can't say what was silent meanwhile.
+/// A longer gap between ticks means that this process was paused and cannot judge whether the leader was silent.
 const STOOD_STILL: Duration = Duration::from_millis(500);
-/// How long ago a majority may have answered for a leader to count on it.
+/// Maximum age of the last quorum acknowledgement with which a leader assumes that it has a quorum.
 const QUORUM_FRESH: Duration = Duration::from_secs(1);
-/// Time for a vote to be written.
+/// Time allowed for a vote to be written to disk.
 const SLOW_DISK: Duration = Duration::from_secs(5);
 
-/// When this node last heard each peer lead.
+/// Tracks when this node last received a leader message from each peer.
 #[derive(Default)]
 pub(crate) struct Pace(Mutex<BTreeMap<u64, Voice>>);
 
 struct Voice {
     at: Instant,
-    /// Words of it that are being dealt with: who has not answered yet hears nothing more.
+    /// Number of the peer's messages being processed. The peer sends no more until this node replies.
     under_way: usize,
 }
 
 impl Pace {
-    /// A peer that leads was heard; it is not silent before this is dropped.
+    /// Records a message from a leader. The leader does not count as silent until the returned guard is dropped.
     pub(crate) fn hears(&self, peer: u64, now: Instant) -> Hearing<'_> {
         let mut voices = self.0.lock();
         let voice = voices.entry(peer).or_insert(Voice { at: now, under_way: 0 });
@@ -63,7 +64,7 @@ impl Pace {
         Hearing { pace: self, peer }
     }
 
-    /// How long it has been silent; `None`: it was never heard.
+    /// Returns how long the peer has been silent, or `None` if it has never sent a leader message.
     fn silence(&self, peer: u64, now: Instant) -> Option<Duration> {
         let voices = self.0.lock();
         let voice = voices.get(&peer)?;
@@ -71,13 +72,13 @@ impl Pace {
         Some(if voice.under_way == 0 { passed } else { Duration::ZERO })
     }
 
-    /// This node could hear nobody until now.
+    /// Resets all silence timers, because this node could not receive messages until now.
     fn forgive(&self, now: Instant) {
         self.0.lock().values_mut().for_each(|voice| voice.at = now);
     }
 }
 
-/// A word of a leader is being dealt with for as long as this lives.
+/// Guard that is held while a leader's message is being processed.
 pub(crate) struct Hearing<'a> {
     pace: &'a Pace,
     peer: u64,
@@ -92,33 +93,33 @@ impl Drop for Hearing<'_> {
     }
 }
 
-/// Gives the pulse until the node stops.
+/// The task that sends heartbeats and starts elections.
 pub(crate) struct Pulse {
     pub(crate) raft: Raft,
     pub(crate) own: Arc<Identity>,
     pub(crate) pace: Arc<Pace>,
     pub(crate) clock: Arc<LogClock>,
-    /// Between two heartbeats.
+    /// Heartbeat interval.
     pub(crate) heartbeat: Duration,
-    /// Silence after which a node stands for election, where peers are near.
+    /// Election timeout range when peers are nearby.
     pub(crate) election: Range<Duration>,
 }
 
-/// What is remembered from one look to the next.
+/// State carried from one tick to the next.
 struct Since {
     looked: Instant,
-    /// When the next heartbeat is due.
+    /// Time at which the next heartbeat is due.
     beat: Instant,
-    /// When this node stands for election, if nobody is heard to lead.
+    /// Time at which this node starts an election unless it receives a message from a leader.
     stand: Option<Instant>,
-    /// The vote that was seen last, and the one that was let go of.
+    /// The last vote seen, and the vote whose lease was released.
     vote: Option<Vote>,
     let_go: Option<Vote>,
     has_heard: bool,
 }
 
 impl Pulse {
-    /// See the module's text.
+    /// Runs the timers until the node stops.
     pub(crate) async fn keep(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let now = ground::now();
         let mut since = Since {
@@ -188,14 +189,14 @@ impl Pulse {
                 let_go(&self.raft, leader, vote).await?;
             }
         }
-        // Whoever stands for election, or has just been elected, has his time.
+        // A changed vote restarts the election timer, to give the candidate or new leader time.
         if since.vote.replace(vote) != Some(vote) {
             since.stand = None;
         }
         let stand = *since.stand.get_or_insert_with(|| now + self.turn(far, since.has_heard));
         if now >= stand {
             let is_sole = voters.len() == 1;
-            // Nobody could object to a sole voter; it only waits for its disk.
+            // A sole voter cannot lose an election and only waits for its disk.
             let next = if is_sole { SLOW_DISK } else { self.turn(far, true) + 2 * far };
             since.stand = Some(now + next);
             since.let_go = None;
@@ -204,14 +205,14 @@ impl Pulse {
         Ok(())
     }
 
-    /// How long this leader may be silent. It waits for the answer to one heartbeat before it sends the next.
+    /// Returns how long this leader may be silent. A leader waits for each heartbeat's reply before it sends the next.
     fn patience(&self, leader: u64) -> Duration {
         let far = self.own.distances.there_and_back(leader);
         self.election.end.max(MISSED_MAX * (self.heartbeat + far))
     }
 
-    /// Time before this node stands for election: another one for each, so that they don't stand in each other's way. A
-    /// process that has just started is in the way of nobody who leads.
+    /// Returns a random election delay, to avoid split votes. It is shorter for a process that has not seen a leader
+    /// yet, because its pre-vote cannot disrupt an existing one.
     fn turn(&self, far: Duration, has_heard: bool) -> Duration {
         let Range { start, end } = self.election;
         let times = if has_heard { start..end + far } else { Duration::ZERO..start / 2 + far };
@@ -229,7 +230,7 @@ mod tests {
         let later = start + Duration::from_secs(60);
         assert_eq!(pace.silence(1, start), None);
         let hearing = pace.hears(1, start);
-        assert_eq!(pace.silence(1, later), Some(Duration::ZERO), "this node itself is slow");
+        assert_eq!(pace.silence(1, later), Some(Duration::ZERO), "slow processing on this node must not count as silence");
         drop(hearing);
         assert!(pace.silence(1, later) > Some(Duration::from_secs(50)));
         pace.forgive(later);

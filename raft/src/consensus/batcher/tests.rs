@@ -1,4 +1,4 @@
-//! Which proposals share an entry, and what those hear that get into none.
+//! Tests of how proposals are batched, and of the errors for those that are not sent.
 
 use std::collections::HashSet;
 
@@ -78,12 +78,12 @@ async fn a_storm_of_sessions_goes_with_the_next_command_or_after_a_moment() {
         Vec::from_iter(batch.iter().flatten().map(|it| it.proposal.request))
     };
     for _ in 0..convoy::ALONE_MAX {
-        assert_eq!(vec![goodbye()], at_once(&mut waiting), "a few go alone");
+        assert_eq!(vec![goodbye()], at_once(&mut waiting), "the first few are sent immediately");
     }
     let mut sent = vec![goodbye(), goodbye()];
     assert_eq!(at_once(&mut waiting), []);
     sent.push(send(Tick.into()));
-    assert_eq!(at_once(&mut waiting), sent, "nothing else waits, and nothing overtakes");
+    assert_eq!(at_once(&mut waiting), sent, "another command flushes the batch, in order");
 
     let full = Vec::from_iter((0..ENTRY_PROPOSALS_MAX).map(|_| goodbye()));
     assert_eq!(at_once(&mut waiting), full);
@@ -91,7 +91,7 @@ async fn a_storm_of_sessions_goes_with_the_next_command_or_after_a_moment() {
     let (_, began) = (goodbye(), Instant::now());
     assert_eq!((waiting.next().await.unwrap().len(), began.elapsed()), (1, convoy::PERIOD));
     tokio::time::sleep(convoy::PERIOD).await;
-    assert_eq!(vec![goodbye()], at_once(&mut waiting), "the storm is over");
+    assert_eq!(vec![goodbye()], at_once(&mut waiting), "the burst is over");
 }
 
 fn report(bytes: usize) -> Command {
@@ -146,8 +146,8 @@ async fn only_a_proposal_that_never_left_is_called_busy() {
     assert_eq!(kept.len(), 1);
     assert_eq!(ticket_of_waited.refused.await, Ok(ProposeError::Busy));
     assert_eq!(ticket_of_left.refused.await, Ok(ProposeError::Unknown));
-    assert!(!ticket_of_wanted.phase.cancel(), "it may have left");
+    assert!(!ticket_of_wanted.phase.cancel(), "the proposal may have been sent");
     kept[0].phase.come_back();
     assert!(ticket_of_wanted.phase.cancel());
-    assert!(still_wanted(kept).is_empty(), "a cancelled one does not leave");
+    assert!(still_wanted(kept).is_empty(), "a cancelled proposal is not sent");
 }
