@@ -1,7 +1,7 @@
-//! The open sockets of this node: who holds which session, what is said to them and in which form, how they are cut and
-//! how often that was.
+//! This node's open sockets: their sessions, the messages sent to them and their wire format, disconnection, and
+//! counters.
 //!
-//! Everything that speaks to clients stands on this; nothing here knows why something is said.
+//! All code that sends to clients builds on this module. It contains no game logic.
 
 pub(crate) mod counters;
 pub(crate) mod cutter;

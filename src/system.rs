@@ -1,5 +1,5 @@
-//! What the operating system gives this process: processor time, files, ports, randomness, outputs, other processes, and what the service
-//! manager is told.
+//! Interfaces to the operating system: CPU time, open files, ports, randomness, output streams, child processes and
+//! service manager notifications.
 
 pub(crate) mod child;
 pub(crate) mod cpu;

@@ -1,13 +1,13 @@
-//! Log lines: to standard error, for people or as JSON, and panics among them.
+//! Logging to standard error, in human-readable or JSON format. Panics are logged too.
 //!
-//! A line reads alone and its values are fields with dotted names: `node.id` (on every line),
-//! `raft.index`, `raft.term`, `room.id`, `player.id`, `request.id`. What follows from a proposal is logged
-//! in a span with its request id, on every node: from a player's event to what the other one is told. ERROR wakes someone, WARN is a survived
-//! surprise, INFO is a state change, per-entry detail is DEBUG. Tokens, secrets and teams are never
-//! logged. Standard output is left to what the program has to say to its caller.
+//! Each line is self-contained, and its values are fields with dotted names: `node.id` (on every line), `raft.index`,
+//! `raft.term`, `room.id`, `player.id`, `request.id`. Everything that follows from a proposal is logged in a span with
+//! its request ID on every node, from one player's event to the messages sent to the other. ERROR needs an operator's
+//! attention, WARN is an unexpected condition that was handled, INFO is a state change, and DEBUG is per-entry detail.
+//! Tokens, secrets and teams are never logged. Standard output is reserved for command output.
 //!
-//! An event is one line: text of users can neither end it nor move a terminal. Lines are written by [`output`], for
-//! which nobody waits.
+//! Each event is exactly one line: user-supplied text can neither break the line nor control a terminal. Lines are
+//! written through [`output`], which never blocks the caller.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::fmt;
@@ -26,13 +26,13 @@ use crate::config::{LogFormat, Settings};
 use crate::system::output;
 use crate::system::output::LogLines;
 
-/// Starts logging for the whole process. A second call changes nothing: tests share one process.
+/// Initialises logging for the whole process. Later calls have no effect, because tests share one process.
 pub fn init(settings: &Settings) {
     let ansi = std::io::stderr().is_terminal();
     let lines = lines(settings, || LogLines, ansi);
     if tracing::dispatcher::set_global_default(lines).is_ok() {
         output::tell_losses_by(|lines, reason| {
-            tracing::warn!(lines, reason, "log lines were lost, and are written again");
+            tracing::warn!(lines, reason, "log lines were dropped; logging has resumed");
         });
         let format = settings.log_format;
         std::panic::set_hook(Box::new(move |info| log_panic(info, format)));
@@ -48,7 +48,7 @@ fn lines<W: io::Write + 'static>(
     let is_coloured = ansi && format == LogFormat::Pretty;
     let writer = move || OneLine { writer: writer(), format, is_coloured };
     let lines = tracing_subscriber::fmt().with_env_filter(filter(settings)).with_writer(writer);
-    // Its complaints would go around our outputs.
+    // The library would write its internal errors directly, bypassing our output queues.
     let lines = lines.log_internal_errors(false);
     match format {
         LogFormat::Pretty => {
@@ -66,8 +66,8 @@ fn lines<W: io::Write + 'static>(
     }
 }
 
-/// `name=value`, or the message alone. A terminal does nothing but show the value: the library lets colours and more
-/// through in all but the message.
+/// Formats a field as `name=value`, or the message alone. Escapes control characters, because the library does so only
+/// for the message.
 fn pretty_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
     let value = format!("{value:?}");
     let value = output::plain(&value, |_| false);
@@ -80,8 +80,8 @@ fn pretty_field(writer: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) 
     }
 }
 
-/// Consensus calls each of its steps INFO and each lost message WARN. To us they are detail, and our own
-/// parts say what it comes to: ERROR alone, unless asked for.
+/// Builds the log filter. openraft logs every step at INFO and every lost message at WARN, and our own components
+/// already report what matters, so it is limited to ERROR unless the settings name it.
 fn filter(settings: &Settings) -> EnvFilter {
     let level = settings.log_level.as_str();
     let quiet = matches!(level, "off" | "error") || level.contains("openraft");
@@ -89,9 +89,9 @@ fn filter(settings: &Settings) -> EnvFilter {
     EnvFilter::builder().parse_lossy(directives)
 }
 
-/// A panic is a defect: it is logged like one, wherever it happens, and the thread unwinds as usual.
+/// Logs a panic as an error, on any thread. The thread then unwinds as usual.
 fn log_panic(info: &PanicHookInfo<'_>, format: LogFormat) {
-    let message = info.payload_as_str().unwrap_or("(no text)");
+    let message = info.payload_as_str().unwrap_or("(no message)");
     let place = info.location().map(ToString::to_string).unwrap_or_default();
     let thread = std::thread::current();
     let thread = thread.name().unwrap_or("(unnamed)");
@@ -106,7 +106,7 @@ fn log_panic(info: &PanicHookInfo<'_>, format: LogFormat) {
         LogFormat::Pretty => {
             tracing::error!(panic.place = place, panic.thread = thread, "panicked: {message}");
             if backtrace.status() == BacktraceStatus::Captured {
-                // For people, and none of it comes from users: it keeps its lines.
+                // The backtrace contains no user input, so keep its line breaks for readability.
                 output::complain(&backtrace.to_string());
             }
         }
@@ -114,11 +114,11 @@ fn log_panic(info: &PanicHookInfo<'_>, format: LogFormat) {
     output::settle();
 }
 
-/// Lines of another format, each with the node's number in front.
+/// Wraps an event formatter and prefixes each line with the node ID.
 struct OfNode<L> {
     lines: L,
     prefix: String,
-    /// Bytes at the start of a line that the prefix replaces.
+    /// Number of bytes at the start of a line that the prefix replaces.
     cut: usize,
 }
 
@@ -145,7 +145,7 @@ where
     }
 }
 
-/// Makes one line of each event, whatever its values are.
+/// A writer that makes each event a single line, whatever its values contain.
 struct OneLine<W> {
     writer: W,
     format: LogFormat,
@@ -158,7 +158,7 @@ impl<W: io::Write> io::Write for OneLine<W> {
         let text = text.strip_suffix('\n').unwrap_or(&text);
         let line = match self.format {
             LogFormat::Json => output::plain_json(text),
-            // Colours: in values this character is replaced.
+            // Keep the formatter's colour codes. The escape character in values has already been replaced.
             LogFormat::Pretty => output::plain(text, |it| self.is_coloured && it == '\u{1b}'),
         };
         self.writer.write_all(&[line.as_bytes(), b"\n"].concat())?;
@@ -182,7 +182,7 @@ mod tests {
     use crate::config;
     use crate::config::{Mode, Sources};
 
-    /// What was written.
+    /// Captures log output.
     #[derive(Clone, Default)]
     struct Written(Arc<Mutex<Vec<u8>>>);
 
@@ -251,7 +251,7 @@ mod tests {
             let text = written_to(terminal, format, "info", log);
             let line = text.strip_suffix('\n').unwrap();
             assert!(line.contains("all is lost"), "{line}");
-            // What the library itself colours with.
+            // The only escape sequences left are the library's own colour codes.
             let rest: Vec<&str> = line.split("\u{1b}[").collect();
             assert_eq!(rest.len() > 1, terminal, "{line:?}");
             let is_colour =

@@ -1,34 +1,35 @@
-//! What came in by Socket.IO, and who was cut for what: numbers that only grow, from zero at each start.
+//! Counters of received Socket.IO events and of disconnections by reason. They start at zero with each process and only
+//! increase.
 //!
-//! Counting is one atomic add, since it is done for each event.
+//! Each event is counted, so counting is a single atomic add.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::wire::HandshakeError;
 use crate::events::Event;
 
-/// Why a client was cut.
+/// The reason why the server disconnected a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Cut {
-    /// It sent too much for too long.
+    /// It exceeded the rate limit for too long.
     Flood,
     /// Its outbound queue was full.
     SlowReader,
-    /// It did not answer the heartbeat.
+    /// It did not respond to the heartbeat.
     Silent,
-    /// The log did not open its session.
+    /// Its session could not be opened in the Raft log.
     NoSession,
-    /// Its session was lost with this node's former life.
+    /// Its session was lost when this node was marked dead.
     CountedOut,
-    /// Its token is revoked.
+    /// Its token was revoked.
     Revoked,
-    /// Somebody wanted its session ended.
+    /// Its session was ended on request.
     Ended,
-    /// This node can't say whether its token counts still.
+    /// This node cannot confirm that its token is still valid.
     Isolated,
-    /// This node stops.
+    /// This node is shutting down.
     Draining,
-    /// Somebody wanted its player's sockets to leave.
+    /// All of its player's sockets were disconnected on request.
     Disconnected,
 }
 
@@ -46,23 +47,23 @@ impl Cut {
         Self::Disconnected,
     ];
 
-    /// For log lines.
+    /// Returns the description for log lines.
     pub(crate) fn text(self) -> &'static str {
         match self {
-            Self::Flood => "sends too much",
+            Self::Flood => "exceeded the rate limit",
             Self::SlowReader => "reads too slowly",
-            Self::Silent => "does not answer the heartbeat",
+            Self::Silent => "did not respond to the heartbeat",
             Self::NoSession => "its session could not be opened",
-            Self::CountedOut => "counted out",
-            Self::Revoked => "its token is revoked",
+            Self::CountedOut => "this node was marked dead",
+            Self::Revoked => "its token was revoked",
             Self::Ended => "its session was ended",
-            Self::Isolated => "nobody can say whether its token counts",
-            Self::Draining => "this node stops",
-            Self::Disconnected => "its player was told to leave",
+            Self::Isolated => "its token cannot be validated",
+            Self::Draining => "this node is shutting down",
+            Self::Disconnected => "its player was disconnected on request",
         }
     }
 
-    /// For labels.
+    /// Returns the metric label.
     pub(crate) fn label(self) -> &'static str {
         match self {
             Self::Flood => "flood",
@@ -79,65 +80,65 @@ impl Cut {
     }
 }
 
-/// See the module's text.
+/// This node's socket counters.
 #[derive(Default)]
 pub(crate) struct Counters {
     received: [AtomicU64; Event::ALL.len()],
     cut: [AtomicU64; Cut::ALL.len()],
     refused: AtomicU64,
     turned_away: [AtomicU64; HandshakeError::ALL.len()],
-    /// Players who came too late to go on with their battles, and those who did not.
+    /// Players who did not reconnect to their battle in time, and players who did.
     returned: [AtomicU64; 2],
 }
 
 impl Counters {
-    /// A client sent this.
+    /// Counts a received event.
     pub(crate) fn received(&self, event: Event) {
         add(&self.received[event as usize]);
     }
 
-    /// An event was refused because there were too many.
+    /// Counts an event rejected by the rate limit.
     pub(crate) fn refused(&self) {
         add(&self.refused);
     }
 
-    /// A handshake was refused.
+    /// Counts a rejected handshake.
     pub(crate) fn turned_away(&self, why: HandshakeError) {
         add(&self.turned_away[why as usize]);
     }
 
-    /// A client was cut.
+    /// Counts a disconnected client.
     pub(crate) fn cut(&self, why: Cut) {
         add(&self.cut[why as usize]);
     }
 
-    /// A player is back in a battle, or was waited for in vain.
+    /// Counts a player who reconnected to a battle, or whose grace period expired.
     pub(crate) fn returned(&self, in_time: bool) {
         add(&self.returned[usize::from(in_time)]);
     }
 
-    /// The same by outcome.
+    /// Returns the reconnect counts by outcome.
     pub(crate) fn returns(&self) -> [(&'static str, u64); 2] {
         [("too_late", get(&self.returned[0])), ("back", get(&self.returned[1]))]
     }
 
-    /// Received events by name; those that were refused are among them.
+    /// Returns the received events by name, including rejected ones.
     pub(crate) fn events(&self) -> impl Iterator<Item = (&'static str, u64)> {
         Event::ALL.into_iter().map(|event| (event.name(), get(&self.received[event as usize])))
     }
 
-    /// Events refused because there were too many.
+    /// Returns the number of events rejected by the rate limit.
     pub(crate) fn events_refused(&self) -> u64 {
         get(&self.refused)
     }
 
-    /// Refused handshakes by what the client was told.
+    /// Returns the rejected handshakes by error code.
     pub(crate) fn handshakes_refused(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let count = |why| get(&self.turned_away[why as usize]);
         HandshakeError::ALL.into_iter().map(move |why| (why.text(), count(why)))
     }
 
-    /// Cut clients by reason.
+    /// Returns the disconnected clients by reason.
     pub(crate) fn cuts(&self) -> impl Iterator<Item = (&'static str, u64)> {
         Cut::ALL.into_iter().map(|why| (why.label(), get(&self.cut[why as usize])))
     }

@@ -1,10 +1,9 @@
-//! How a client is cut, whatever carries its session: its transport ends without a goodbye, so that it
-//! reconnects by itself.
+//! Disconnects a client on any transport. The transport is closed without a Socket.IO disconnect packet, so that the
+//! client reconnects automatically.
 //!
-//! A websocket is cut where it is now: it may have begun as polling, on another connection. A polling
-//! session has no connection of its own. It is closed by what its client would send to close it,
-//! which works however full its queue is; the client's next request is told that there is no such
-//! session.
+//! A WebSocket is closed on its current connection, which may differ from the one on which it started polling. A
+//! polling session has no connection of its own. It is closed by injecting the request that its client would send to
+//! close it, which works even if its queue is full. The client's next request then finds no session.
 
 use std::sync::Arc;
 
@@ -15,39 +14,38 @@ use tokio::sync::mpsc;
 use super::counters::{Counters, Cut};
 use crate::net::Connection;
 
-/// Polling sessions that may wait for being closed. One more is told to leave instead, and stays away.
+/// Maximum number of polling sessions waiting to be closed. Further ones get a disconnect packet instead, and do not
+/// reconnect.
 const WAITING_MAX: usize = 1_024;
-/// Cuts clients, and counts why.
+/// Disconnects clients and counts the reasons.
 #[derive(Clone)]
 pub(crate) struct Cutter {
     to_close: mpsc::Sender<String>,
     counters: Arc<Counters>,
 }
 
-/// Ids of the polling sessions that are to be closed.
+/// Receives the IDs of the polling sessions to close.
 pub(crate) type ToClose = mpsc::Receiver<String>;
 
 impl Cutter {
-    /// A cutter, and the sessions that the gateway has to close for it.
+    /// Returns a disconnector, and the receiver of the polling sessions that the gateway must close for it.
     pub(crate) fn new(counters: Arc<Counters>) -> (Self, ToClose) {
         let (to_close, receiver) = mpsc::channel(WAITING_MAX);
         (Self { to_close, counters }, receiver)
     }
 
-    /// Cuts this client. Doing it twice, or after it left, does nothing more than count.
+    /// Closes this client's transport. If it is already closed, only the counter changes.
     pub(crate) fn cut(&self, io: &SocketRef, why: Cut) {
         self.counters.cut(why);
         self.close(io);
     }
 
-    /// Ends a polling session as its client would. If too many wait for that, the library's own heartbeat
-    /// ends it.
+    /// Closes a polling session as its client would. If the queue is full, the library's own heartbeat closes it.
     pub(crate) fn close_polling(&self, session: String) {
         let _ = self.to_close.try_send(session);
     }
 
-    /// Tells this client to leave: it hears that the server wants it gone, and stays away. One that
-    /// can't be told is cut.
+    /// Sends this client a disconnect packet, after which it does not reconnect. If that fails, closes its transport.
     pub(crate) fn dismiss(&self, io: &SocketRef, why: Cut) {
         self.counters.cut(why);
         if io.clone().disconnect().is_err() {
@@ -64,7 +62,7 @@ impl Cutter {
             }
             _ => {
                 if self.to_close.try_send(session).is_err() {
-                    // Its queue may be full, too; then the library's own heartbeat ends it.
+                    // The socket's queue may be full too, in which case the library's own heartbeat closes it.
                     let _ = io.clone().disconnect();
                 }
             }

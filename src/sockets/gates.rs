@@ -1,8 +1,8 @@
-//! How much somebody may ask for: one socket, one player, one address, and a player of one event. What a player and an address may
-//! is shared by all their sockets and by REST.
+//! Rate limits per socket, per player, per IP address, and per player and event. The player and IP address limits are
+//! shared by all their sockets and by REST.
 //!
-//! Who comes near a limit is warned; who asks for more is refused, and told so; who goes on all the same is cut. Shared gates
-//! forgive after a minute: behind an address there may be many, and a player comes back.
+//! A client near a limit is warned. A client over it has its requests rejected, and is disconnected if it continues.
+//! Shared limiters forget overruns after a minute, because many clients may share an IP address and players reconnect.
 
 use std::collections::HashMap;
 use std::fmt::Display;
@@ -18,37 +18,39 @@ use super::wire::{Limited, RateLimitWarning};
 use crate::events::Event;
 use crate::net::client::place;
 
-/// Time without an overrun after which a shared gate has forgotten the earlier ones.
+/// Time without an overrun after which a shared limiter forgets earlier ones.
 const MEMORY: Duration = Duration::from_secs(60);
-/// Shared gates that are kept at once; one more is shared with nobody.
+/// Maximum number of shared limiters. Further ones are not stored, and so not shared.
 const GATES_MAX: usize = 200_000;
-/// How often those are forgotten that nobody uses.
+/// Interval between removals of unused limiters.
 const SWEEP_PERIOD: Duration = Duration::from_secs(10);
-/// Refused events of a socket that are one overrun. Without it a flood would have two seconds at any speed.
+/// Maximum number of a socket's rejected events that count as one overrun. Without it, a flood of any rate could last
+/// two seconds.
 pub(crate) const OVERRUN_EVENTS_MAX: u32 = 64;
-/// Who has less than this share of a burst left is warned, and again only after he has had twice as much.
+/// A client is warned when less than this fraction of its burst is left, and again only after it has recovered to twice
+/// that.
 const WARNED_BELOW: f64 = 0.2;
 
-/// How many events somebody may send.
+/// A rate limit for events.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct EventRate {
-    /// Events per second in the long run; 0 means no limit.
+    /// Sustained events per second. 0 means unlimited.
     pub per_second: u32,
-    /// Events at once.
+    /// Maximum burst of events.
     pub burst: u32,
-    /// Overruns after which the socket is cut; refusals within a second are one.
+    /// Number of overruns after which the socket is disconnected. Rejections within one second count as one overrun.
     pub overruns_max: u32,
 }
 
-/// What became of a request at a gate.
+/// A rate limiter's verdict on a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pass {
     Free,
-    /// To be served, with a word that little is left.
+    /// Serve the request, with a warning that the limit is near.
     Warned(RateLimitWarning),
-    /// To be refused.
+    /// Reject the request.
     Held,
-    /// It was refused too often.
+    /// Requests were rejected too often; disconnect the client.
     Flood,
 }
 
@@ -58,8 +60,8 @@ impl Pass {
     }
 }
 
-/// A token bucket that counts how often it ran dry. Refusals within a second are one overrun; of one socket at most
-/// [`OVERRUN_EVENTS_MAX`].
+/// A token bucket that counts its overruns. Rejections within one second count as one overrun, up to
+/// [`OVERRUN_EVENTS_MAX`] for a socket.
 pub(crate) struct Gate {
     rate: EventRate,
     who: Who,
@@ -68,12 +70,12 @@ pub(crate) struct Gate {
     at: Instant,
     overruns: u32,
     overrun_at: Option<Instant>,
-    /// Since then.
+    /// Cost of the requests rejected since the last overrun started.
     refused: f64,
 }
 
 impl Gate {
-    /// A full bucket.
+    /// Creates a full bucket.
     pub(crate) fn new(who: Who, rate: EventRate, now: Instant) -> Self {
         let tokens = f64::from(rate.burst);
         Self {
@@ -88,7 +90,7 @@ impl Gate {
         }
     }
 
-    /// An event that costs more than a burst passes when the bucket is full.
+    /// Checks a request that costs `tokens`. One that costs more than the burst is allowed when the bucket is full.
     pub(crate) fn pass(&mut self, now: Instant, tokens: f64) -> Pass {
         if self.rate.per_second == 0 {
             return Pass::Free;
@@ -129,28 +131,28 @@ impl Gate {
             Who::Address(address) => (Limited::Address, address, None),
             Who::Event(player, event) => (Limited::Event, player, Some(event.name())),
         };
-        seldom!(info, ""; %client, limit = limit.name(), event, "a client is near a limit");
+        seldom!(info, ""; %client, limit = limit.name(), event, "a client is close to a rate limit");
         Pass::Warned(RateLimitWarning { limit, event, per_second, burst })
     }
 }
 
-/// A gate through which several go.
+/// A rate limiter shared by several sockets and requests.
 pub(crate) type Shared = Arc<Mutex<Gate>>;
 
-/// Who goes through a gate.
+/// The subject of a rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Who {
-    /// One socket of this player, which has a gate of its own.
+    /// One socket of this player. Its limiter is not shared.
     Socket(PlayerId),
     /// All sockets and requests of a player.
     Player(PlayerId),
-    /// All that come from an address; with IPv6 from its network.
+    /// All sockets and requests from an IPv4 address or an IPv6 network.
     Address(IpAddr),
-    /// One event, by all sockets of a player.
+    /// One event, across all of a player's sockets.
     Event(PlayerId, Event),
 }
 
-/// All shared gates of this node.
+/// All shared rate limiters of this node.
 #[derive(Default)]
 pub(crate) struct Gates {
     player: EventRate,
@@ -174,7 +176,7 @@ impl Gates {
         Self { player, address, events, open: Mutex::default() }
     }
 
-    /// The gate of these, if they share a limit.
+    /// Returns the shared limiter for this subject, if it has a shared limit.
     pub(crate) fn of(&self, who: Who) -> Option<Shared> {
         let (who, rate) = match who {
             Who::Socket(_) => return None,
@@ -204,7 +206,7 @@ impl Gates {
         Some(gate)
     }
 
-    /// What becomes of a request that costs as much as so many events.
+    /// Checks a request that costs as much as `tokens` events.
     pub(crate) fn pass(&self, who: Who, tokens: f64) -> Pass {
         self.of(who).map_or(Pass::Free, |gate| gate.lock().pass(Instant::now(), tokens))
     }
@@ -218,8 +220,8 @@ mod tests {
         format!("{name:_<21}").parse().unwrap()
     }
 
-    /// A gate to which requests come at so many milliseconds, with a cost. It tells `.` for free, `!` for warned, `x` for
-    /// refused and `#` for cut.
+    /// Returns a function that sends requests with a given cost to a limiter at the given milliseconds. It returns `.`
+    /// for allowed, `!` for warned, `x` for rejected and `#` for disconnected.
     fn gate(who: Who, burst: u32, overruns_max: u32) -> impl FnMut(&[u64], f64) -> String {
         let start = Instant::now();
         let mut gate = Gate::new(who, EventRate { per_second: 1, burst, overruns_max }, start);
@@ -242,7 +244,7 @@ mod tests {
     fn a_burst_passes_with_a_warning_then_the_rate_holds_then_a_flood_is_cut() {
         let mut at = gate(socket(), 10, 3);
         assert_eq!(at(&[0; 11], 1.0), "........!.x");
-        assert_eq!(at(&[500, 1_000], 1.0), "x.", "the same overrun, and a token came back");
+        assert_eq!(at(&[500, 1_000], 1.0), "x.", "the same overrun, then one token was refilled");
         assert_eq!(at(&[1_500, 2_000, 2_600], 1.0), "x.#", "the second overrun, and the third");
     }
 
@@ -275,7 +277,7 @@ mod tests {
     fn a_shared_gate_forgives_what_is_a_minute_ago() {
         let mut at = gate(Who::Player(player("ann")), 1, 2);
         assert_eq!(at(&[0, 0, 2_000, 2_000], 1.0), "!x!#");
-        assert_eq!(at(&[62_000, 62_000], 1.0), "!x", "it begins anew");
+        assert_eq!(at(&[62_000, 62_000], 1.0), "!x", "the overrun count was reset");
     }
 
     #[test]

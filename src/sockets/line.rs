@@ -1,12 +1,12 @@
-//! The way to one client: what is said to it comes in the order in which it was said, whoever says it.
+//! The outbox of one client. Messages are delivered in the order in which they were sent, from any thread.
 //!
-//! A socket's writer is woken by the first thing that is said, and writes it at once. A turn is told in
-//! some ten messages by a thread that is not the writer's, so each of them would cost a wake-up and a
-//! write of its own. [`together`] keeps what is said by its thread until all of it is, and hands it over
-//! in one go.
+//! A socket's writer wakes on the first message and writes it immediately. A turn produces about ten messages on
+//! another thread, each of which would cost its own wake-up and write. [`together`] buffers the messages that its
+//! thread sends and flushes them at once.
 //!
-//! Newer clients begin to listen for a match only after they have seen that they are queued. What comes in the same
-//! moment is missed for good. So there is a rest between the two, in which events wait and answers pass.
+//! Newer clients start listening for a match only after they have processed the ack that they are queued, and miss a
+//! match that arrives at the same time. A short pause separates the two, during which events are held and acks are
+//! still sent.
 
 use std::cell::RefCell;
 use std::sync::Arc;
@@ -28,27 +28,28 @@ use tracing::{debug, info};
 use super::counters::Cut;
 use super::cutter::Cutter;
 
-/// Things that may wait for the runtime that writes, and events that may rest; a client for whom there are more is cut.
+/// Maximum number of buffered messages, and of events held during a pause. A client that exceeds it is disconnected.
 const WAITS_MAX: usize = 4_096;
-/// How long a client needs to see that it is queued, if it gets several packets at once, and if it gets each by itself.
+/// Time that a client needs to process its queue ack: with polling, which delivers packets in batches, and with a
+/// WebSocket.
 const REST_POLLING: Duration = Duration::from_millis(100);
 const REST_WEBSOCKET: Duration = Duration::from_millis(20);
 
 thread_local! {
-    /// To whom this thread has something to say; `None` outside of [`together`].
+    /// The outboxes in which this thread has buffered messages. `None` outside [`together`].
     static HELD: RefCell<Option<Vec<Arc<Line>>>> = const { RefCell::new(None) };
 }
 
-/// What waits until all is said.
+/// A buffered message.
 enum Said {
     Event(Event),
     Answer(AckSender, Box<RawValue>),
-    /// What follows is not for a client that is still learning that it is queued.
+    /// Marks the start of events that must wait until the client has processed its queue ack.
     Rest,
 }
 
 enum Event {
-    /// One of the game's, with its argument.
+    /// A game event with its single argument.
     Own(&'static str, Box<RawValue>),
     Other(Box<str>, Arguments),
 }
@@ -62,7 +63,7 @@ impl Event {
     }
 }
 
-/// The arguments of an event, told one by one.
+/// An event's arguments, serialised as separate values.
 struct Arguments(Vec<Box<RawValue>>);
 
 impl Serialize for Arguments {
@@ -75,15 +76,16 @@ impl Serialize for Arguments {
 
 #[derive(Default)]
 struct Waits {
-    /// In the order in which it was said; at most [`WAITS_MAX`].
+    /// Buffered messages in send order. At most [`WAITS_MAX`].
     said: Vec<Said>,
-    /// Events that are older than all that; at most [`WAITS_MAX`]. `None`: there is no rest.
+    /// Events held by the current pause, all older than the buffered messages. At most [`WAITS_MAX`]. `None` if there
+    /// is no pause.
     resting: Option<Vec<Said>>,
-    /// When the client has seen that it is queued.
+    /// The time by which the client will have processed its queue ack.
     rest_until: Option<Instant>,
 }
 
-/// See the module's text.
+/// The ordered outbox of one socket.
 pub(super) struct Line {
     id: SocketId,
     player: PlayerId,
@@ -92,13 +94,13 @@ pub(super) struct Line {
     cut: AtomicBool,
     closed: CancellationToken,
     waits: Mutex<Waits>,
-    /// Where a rest ends.
+    /// The runtime on which the timer of a pause runs.
     runtime: Handle,
 }
 
-/// Runs this, and hands what it says to sockets over at once, by a task of the runtime that writes.
+/// Runs the closure, buffering the messages that it sends, and then flushes them in one task on the sockets' runtime.
 pub(crate) fn together(runtime: &Handle, say: impl FnOnce()) {
-    /// Also if it panics.
+    /// Flushes on drop, so that it also happens after a panic.
     struct Handing<'a>(&'a Handle);
     impl Drop for Handing<'_> {
         fn drop(&mut self) {
@@ -114,7 +116,7 @@ pub(crate) fn together(runtime: &Handle, say: impl FnOnce()) {
 }
 
 impl Line {
-    /// To be called where the runtime is that writes.
+    /// Must be called on the runtime that writes to the sockets.
     pub(super) fn new(
         id: SocketId,
         player: PlayerId,
@@ -148,7 +150,7 @@ impl Line {
         self.say(|io| io.emit(event, arguments), later);
     }
 
-    /// Answers an event.
+    /// Sends the ack for an event.
     pub(super) fn answer<T: Serialize>(self: &Arc<Self>, ack: AckSender, answer: &T) {
         let mut ack = Some(ack);
         if self.holds(|| Some(Said::Answer(ack.take()?, as_text(answer)?))) {
@@ -163,7 +165,7 @@ impl Line {
         }
     }
 
-    /// The client has just been told that it is queued.
+    /// Records that the client has just been sent its queue ack.
     pub(super) fn queued(&self) {
         let rest = match self.io.transport_type() {
             TransportType::Polling => REST_POLLING,
@@ -172,7 +174,7 @@ impl Line {
         self.waits.lock().rest_until = Some(Instant::now() + rest);
     }
 
-    /// Events that are told from here on wait until the client has seen that it is queued.
+    /// Holds all further events until the client has processed its queue ack.
     pub(super) fn rest(self: &Arc<Self>) {
         if !self.holds(|| Some(Said::Rest)) {
             let mut waits = self.waits.lock();
@@ -208,7 +210,7 @@ impl Line {
         self.said(passed);
     }
 
-    /// Keeps something for later, if this thread says more.
+    /// Buffers a message if this thread is inside [`together`], and returns whether it is.
     fn holds(self: &Arc<Self>, said: impl FnOnce() -> Option<Said>) -> bool {
         let fits = HELD.with_borrow_mut(|held| {
             let lines = held.as_mut()?;
@@ -229,13 +231,13 @@ impl Line {
         fits.is_some()
     }
 
-    /// Says an event now, behind what waits; or later, in a rest.
+    /// Sends an event after the buffered messages, or holds it during a pause.
     fn say(
         self: &Arc<Self>,
         now: impl FnOnce(&SocketRef) -> Result<(), SendError>,
         later: impl FnOnce() -> Option<Said>,
     ) {
-        // Whoever waits here comes behind it; what is said is only queued.
+        // The lock keeps concurrent senders in order. Sending only enqueues, so it is held briefly.
         let mut waits = self.waits.lock();
         let before = self.pass_on(&mut waits);
         let said = before.and_then(|()| match &mut waits.resting {
@@ -251,7 +253,7 @@ impl Line {
         self.said(passed);
     }
 
-    /// Queues all that waits, up to the first that doesn't go.
+    /// Enqueues all buffered messages on the socket, stopping at the first failure.
     fn pass_on(self: &Arc<Self>, waits: &mut Waits) -> Result<(), SendError> {
         let mut all = std::mem::take(&mut waits.said);
         let passed = all.drain(..).try_for_each(|said| match said {
@@ -265,7 +267,7 @@ impl Line {
                 None => event.emit(&self.io),
             },
         });
-        // Its memory serves again.
+        // Reuse the allocation.
         waits.said = all;
         passed
     }
@@ -274,27 +276,27 @@ impl Line {
         match result {
             Ok(()) => {}
             Err(SendError::Socket(SocketError::InternalChannelFull)) => self.cut(Cut::SlowReader),
-            Err(error) => debug!(socket.id = %self.id, %error, "nothing sent: the socket is going"),
+            Err(error) => debug!(socket.id = %self.id, %error, "message not sent: the socket is closing"),
         }
     }
 
-    /// Cuts the transport, so that the client reconnects by itself.
+    /// Closes the transport, so that the client reconnects automatically.
     pub(super) fn cut(&self, why: Cut) {
         if self.cut.swap(true, Ordering::Relaxed) {
             return;
         }
-        info!(player.id = %self.player, socket.id = %self.id, why = why.text(), "cut a socket");
+        info!(player.id = %self.player, socket.id = %self.id, why = why.text(), "disconnecting a socket");
         self.cutter.cut(&self.io, why);
-        // Also where the library has nothing left to close: then it would never say so.
+        // The library reports no close if it has nothing left to close, so signal it here.
         self.closed.cancel();
     }
 
-    /// Ends the connection so that the client does not come back by itself.
+    /// Disconnects the client so that it does not reconnect automatically.
     pub(super) fn dismiss(self: &Arc<Self>, why: Cut) {
         if self.cut.swap(true, Ordering::Relaxed) {
             return;
         }
-        info!(player.id = %self.player, socket.id = %self.id, why = why.text(), "dismiss a socket");
+        info!(player.id = %self.player, socket.id = %self.id, why = why.text(), "dismissing a socket");
         self.end_rest();
         self.cutter.dismiss(&self.io, why);
         self.closed.cancel();
@@ -305,13 +307,13 @@ fn as_text<T: Serialize>(value: &T) -> Option<Box<RawValue>> {
     match serde_json::value::to_raw_value(value) {
         Ok(text) => Some(text),
         Err(error) => {
-            debug!(%error, "nothing sent: it can't be written");
+            debug!(%error, "message not sent: it cannot be serialised");
             None
         }
     }
 }
 
-/// Keeps an event for the end of a rest.
+/// Holds an event until the pause ends.
 fn keep(resting: &mut Vec<Said>, said: Said) -> Result<(), SendError> {
     if resting.len() >= WAITS_MAX {
         return Err(SendError::Socket(SocketError::InternalChannelFull));

@@ -1,4 +1,4 @@
-//! Private rooms on the Socket.IO wire. Everywhere else they are called parties: a room is where a battle is fought.
+//! The Socket.IO wire types of private rooms. A plain "room" holds one battle.
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
@@ -11,7 +11,7 @@ use utoipa::ToSchema;
 use crate::battle::engine::reason_on_wire;
 use crate::battle::schema::NanoIdText;
 
-/// A private room as one of its members may see it.
+/// A private room, as visible to one of its members.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateRoom)]
@@ -19,16 +19,16 @@ pub(crate) struct PartyInfo<'a> {
     #[schema(value_type = NanoIdText)]
     id: NanoId,
     config: ConfigInfo<'a>,
-    /// At most two, who came first before the other.
+    /// At most two players, in the order in which they joined.
     players: Vec<MemberInfo<'a>>,
     spectators: Vec<MemberInfo<'a>>,
-    /// `waiting`, or `started` while a battle goes on.
+    /// `waiting`, or `started` while a battle is running.
     status: &'static str,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     created_at: u64,
-    /// When something changed last; asking does not count.
+    /// Time of the last change. Reads do not count.
     last_activity: u64,
-    /// The battle, if the server plays it.
+    /// The battle's room, if the server runs the battle.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<NanoIdText>, nullable = false)]
     battle_room_id: Option<RoomId>,
@@ -40,19 +40,19 @@ pub(crate) struct PartyInfo<'a> {
     last_battle_result: Option<ResultInfo>,
 }
 
-/// How a private room plays.
+/// The configuration of a private room.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateRoomConfig)]
 pub(crate) struct ConfigInfo<'a> {
-    /// Six capitals and digits, by which others find it.
+    /// The code used to join: six upper-case letters and digits.
     room_code: &'a str,
     #[schema(value_type = NanoIdText)]
     host_player_id: PlayerId,
     rule_set_id: &'a str,
     max_players: usize,
     is_private: bool,
-    /// `server`, or `p2p` if a client asked for that.
+    /// `server`, or `p2p` if a client requested it.
     battle_mode: &'static str,
     p2p_transport: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -63,7 +63,7 @@ pub(crate) struct ConfigInfo<'a> {
     required_asset_lock: Option<&'a RawValue>,
 }
 
-/// Somebody in a private room.
+/// A member of a private room.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateRoomMember)]
@@ -72,21 +72,21 @@ pub(crate) struct MemberInfo<'a> {
     player_id: PlayerId,
     player_name: &'a str,
     session_id: &'a str,
-    /// Missing of spectators.
+    /// Absent for spectators.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     is_ready: Option<bool>,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     joined_at: u64,
     /// `online` or `offline`.
     connection_status: &'static str,
-    /// One's own; everybody's while the browsers play the battle themselves.
+    /// Visible only to its owner, or to all members during a peer-to-peer battle.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Vec<Object>>, nullable = false)]
     team: Option<&'a RawValue>,
 }
 
-/// A session of a player.
+/// A player's session.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateRoomSession)]
@@ -102,17 +102,17 @@ impl<'a> From<&'a SessionKey> for SessionInfo<'a> {
     }
 }
 
-/// How the last battle of a private room ended.
+/// The result of a private room's last battle.
 #[derive(Clone, Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PrivateBattleResult)]
 pub(crate) struct ResultInfo {
-    /// Null: nobody has won.
+    /// Null if there is no winner.
     #[schema(value_type = Option<NanoIdText>)]
     winner: Option<PlayerId>,
-    /// As in `BATTLE_END`; `aborted` if it could not go on.
+    /// As in `BATTLE_END`, or `aborted` if the battle could not continue.
     reason: &'static str,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     ended_at: u64,
     #[schema(value_type = NanoIdText)]
     battle_room_id: RoomId,
@@ -129,12 +129,12 @@ impl From<PartyResult> for ResultInfo {
     }
 }
 
-/// What a private room's members are told (`privateRoomEvent`).
+/// An event sent to a private room's members (`privateRoomEvent`).
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(tag = "type", content = "data", rename_all = "camelCase", rename_all_fields = "camelCase")]
 #[schema(as = PrivateRoomNews)]
 pub(crate) enum PartyEvent<'a> {
-    /// Follows each change: the whole room.
+    /// The whole room, sent after each change.
     RoomUpdate(PartyInfo<'a>),
     PlayerJoined(MemberInfo<'a>),
     SpectatorJoined(MemberInfo<'a>),
@@ -142,7 +142,7 @@ pub(crate) enum PartyEvent<'a> {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
     },
-    /// The one who was sent away hears it, too.
+    /// Also sent to the player who was kicked.
     PlayerKicked {
         #[schema(value_type = NanoIdText)]
         player_id: PlayerId,
@@ -178,7 +178,7 @@ pub(crate) enum PartyEvent<'a> {
         old_host_id: PlayerId,
         #[schema(value_type = NanoIdText)]
         new_host_id: PlayerId,
-        /// The former host, or `system` if he has left.
+        /// The previous host, or `system` if they left.
         transferred_by: &'a str,
     },
     BattleFinished {
@@ -187,20 +187,20 @@ pub(crate) enum PartyEvent<'a> {
     RoomClosed {
         reason: &'static str,
     },
-    /// A word from another browser, for this player alone.
+    /// A signalling message from another browser, for this player only.
     PeerSignal {
         room_code: &'a str,
         from: SessionInfo<'a>,
         to: SessionInfo<'a>,
         #[schema(value_type = Object)]
         signal: &'a serde_json::Value,
-        /// Milliseconds since 1970.
+        /// Milliseconds since the Unix epoch.
         timestamp: u64,
     },
 }
 
 impl<'a> PartyInfo<'a> {
-    /// As this session may see it; `None`: as somebody who is not in it.
+    /// Builds the view for this session, or for a non-member if `viewer` is `None`.
     pub(crate) fn of(party: &'a Party, viewer: Option<&SessionKey>) -> Self {
         let shows_teams = viewer.is_some() && party.stage == PartyStage::FightsAmongPeers;
         let player = |member: &'a Member| {
@@ -245,7 +245,7 @@ impl<'a> ConfigInfo<'a> {
     }
 }
 
-/// Who plays a private battle, in the clients' word.
+/// Returns the clients' name for the battle mode.
 pub(crate) fn battle_mode(is_among_peers: bool) -> &'static str {
     if is_among_peers { "p2p" } else { "server" }
 }
@@ -264,24 +264,24 @@ impl<'a> MemberInfo<'a> {
     }
 }
 
-/// The pets of a team as the log keeps it; a team of other things is shown as it is.
+/// Extracts the pets from a team as the state machine stores it. Any other kind of team is returned unchanged.
 fn pets(team: &str) -> Option<&RawValue> {
     #[derive(Deserialize)]
     struct Kept<'a> {
         #[serde(borrow)]
         team: &'a RawValue,
     }
-    // Serde would also read a list of one pet as this struct.
+    // Serde would also deserialise a list of one pet as this struct.
     let kept = serde_json::from_str(team).ok().filter(|_| team.starts_with('{'));
     kept.map(|Kept { team }| team).or_else(|| serde_json::from_str(team).ok())
 }
 
-/// What this session is told of a change, in this order.
+/// Returns the events to send to this session for a change, in order.
 pub(crate) fn told<'a>(changed: &'a PartyChanged, to: &SessionKey) -> Vec<PartyEvent<'a>> {
     let party = &*changed.party;
     let mut events: Vec<_> =
         changed.news.iter().filter_map(|news| event(party, news, to)).collect();
-    // A room that is told to fight once more begins its battle anew on the pages of those who play.
+    // A second update that shows the room as started would restart the battle in the players' clients.
     let is_sign = party.is_waiting() || changed.news.contains(&PartyNews::Started);
     let stays = is_sign && !changed.is_closed() && party.member(to).is_some();
     events.extend(stays.then(|| PartyEvent::RoomUpdate(PartyInfo::of(party, Some(to)))));
@@ -290,7 +290,7 @@ pub(crate) fn told<'a>(changed: &'a PartyChanged, to: &SessionKey) -> Vec<PartyE
 
 fn event<'a>(party: &'a Party, news: &'a PartyNews, to: &SessionKey) -> Option<PartyEvent<'a>> {
     Some(match news {
-        // Who has come would see himself twice.
+        // The member who joined would otherwise see themselves twice.
         PartyNews::PlayerJoined(session) | PartyNews::SpectatorJoined(session) if session == to => {
             return None;
         }
@@ -327,13 +327,13 @@ fn event<'a>(party: &'a Party, news: &'a PartyNews, to: &SessionKey) -> Option<P
         PartyNews::Fought(result) => {
             PartyEvent::BattleFinished { battle_result: ResultInfo::from(*result) }
         }
-        // The room itself says so.
+        // The room update already reports this.
         PartyNews::Started => return None,
         PartyNews::Closed => PartyEvent::RoomClosed { reason: why_closed(party) },
     })
 }
 
-/// With a player in it, it is closed since nothing has happened for too long.
+/// Returns the reason for closing. A room that still has a player was closed for inactivity.
 fn why_closed(party: &Party) -> &'static str {
     if party.players.is_empty() { "房间为空" } else { "房间已过期" }
 }

@@ -1,7 +1,7 @@
-//! Which sockets this node holds, and which of them is its session's current one.
+//! Tracks this node's sockets, and which one is current for each session.
 //!
-//! Only the dispatcher says who is current, in log order; everyone else may look. Bounded by the
-//! listener's bound on connections.
+//! Only the dispatcher changes the current socket, in log order; other code only reads it. The size is bounded by the
+//! listener's connection limit.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,18 +12,18 @@ use tokio_util::sync::CancellationToken;
 
 use super::socket::LocalSocket;
 
-/// The sockets of this node; nothing here is replicated.
+/// This node's sockets. None of this is replicated.
 #[derive(Default)]
 pub(crate) struct LocalSessions {
     tables: RwLock<Tables>,
-    /// The last room of each current session, so that what the room still has to say comes before the
-    /// next room.
+    /// The last room of each current session, so that the room's remaining messages are sent before those of the next
+    /// room.
     rooms: Mutex<HashMap<SessionKey, Seated>>,
     arrivals: Mutex<HashMap<SessionKey, CancellationToken>>,
 }
 
-/// A socket that is admitted, and whose session the log has not opened yet. Dropped once that is
-/// decided, or when the client went away before.
+/// Guard for a socket that has been admitted but whose session is not yet open in the Raft log. Dropped when that is
+/// decided, or when the client disconnects first.
 pub(crate) struct Arrival {
     sessions: Arc<LocalSessions>,
     session: SessionKey,
@@ -34,7 +34,7 @@ impl Drop for Arrival {
     fn drop(&mut self) {
         self.decided.cancel();
         let mut arrivals = self.sessions.arrivals.lock();
-        // A newer one of the same session may stand in its place.
+        // The entry may belong to a newer socket of the same session.
         if arrivals.get(&self.session).is_some_and(CancellationToken::is_cancelled) {
             arrivals.remove(&self.session);
         }
@@ -45,33 +45,34 @@ impl Drop for Arrival {
 struct Seated {
     room: RoomId,
     seat: Seat,
-    /// The socket that watches.
+    /// The socket that follows the room.
     socket: SocketId,
-    /// The session heard from this node that it found a match there.
+    /// Whether this node has sent the session the match notification for the room.
     told: bool,
-    /// The socket heard last that the opponent is away.
+    /// Whether the socket was last notified that the opponent is disconnected.
     alone: bool,
 }
 
 #[derive(Default)]
 struct Tables {
     sockets: HashMap<SocketId, Arc<LocalSocket>>,
-    /// Those of `sockets` that the log has heard of, by session, in the order in which it did.
+    /// The sockets that have been opened in the Raft log, by session and in log order.
     opened: HashMap<SessionKey, Vec<Arc<LocalSocket>>>,
     current: HashMap<SessionKey, Arc<LocalSocket>>,
 }
 
 impl LocalSessions {
-    /// A client is let in under this session; to be said before it hears so itself.
+    /// Registers a client that is being admitted under this session. Must be called before the client gets its
+    /// confirmation.
     pub(crate) fn arriving(self: &Arc<Self>, session: &SessionKey) -> Arrival {
         let decided = CancellationToken::new();
         self.arrivals.lock().insert(session.clone(), decided.clone());
         Arrival { sessions: self.clone(), session: session.clone(), decided }
     }
 
-    /// Waits until no newer socket of this session is about to take it over. The goodbye of an older
-    /// one must come after that in the log, where it then means nothing: a client that had its new
-    /// connection confirmed before it closed the old one has lost nothing.
+    /// Waits until no newer socket is about to take over this session. The close of an older socket must follow the
+    /// takeover in the Raft log, where it then has no effect. A client that closes its old connection after the new one
+    /// was confirmed therefore loses nothing.
     pub(crate) async fn newcomer_decided(&self, session: &SessionKey) {
         let newcomer = self.arrivals.lock().get(session).cloned();
         if let Some(decided) = newcomer {
@@ -79,12 +80,12 @@ impl LocalSessions {
         }
     }
 
-    /// A socket is connected; its session is not open yet.
+    /// Registers a connected socket whose session is not open yet.
     pub(crate) fn connected(&self, socket: &Arc<LocalSocket>) {
         self.tables.write().sockets.insert(socket.id.clone(), socket.clone());
     }
 
-    /// A socket is gone.
+    /// Removes a disconnected socket.
     pub(crate) fn disconnected(&self, socket: &LocalSocket) {
         let mut tables = self.tables.write();
         tables.sockets.remove(&socket.id);
@@ -96,8 +97,8 @@ impl LocalSessions {
         }
     }
 
-    /// The log says that this socket is the session's current one now. `None` if it is not held here
-    /// (any more): then nothing of the session is.
+    /// Makes this socket the session's current one, as the Raft log has decided. If this node does not hold the socket,
+    /// forgets the session and returns `None`.
     pub(crate) fn opened(
         &self,
         session: &SessionKey,
@@ -121,7 +122,7 @@ impl LocalSessions {
         }
     }
 
-    /// The log says that the session is closed.
+    /// Handles the session being closed in the Raft log.
     pub(crate) fn closed(&self, session: &SessionKey, socket: &SocketId) {
         let mut tables = self.tables.write();
         if tables.current.get(session).is_some_and(|local| local.id == *socket) {
@@ -130,36 +131,36 @@ impl LocalSessions {
         }
     }
 
-    /// The session's current socket, if this node holds it.
+    /// Returns the session's current socket, if this node holds it.
     pub(crate) fn current(&self, session: &SessionKey) -> Option<Arc<LocalSocket>> {
         self.tables.read().current.get(session).cloned()
     }
 
-    /// All current sockets of this node.
+    /// Returns all current sockets on this node.
     pub(crate) fn all_current(&self) -> Vec<Arc<LocalSocket>> {
         self.tables.read().current.values().cloned().collect()
     }
 
-    /// All sockets of this node that the log has heard of, their sessions' older ones included.
+    /// Returns all sockets on this node that were opened in the Raft log, including superseded ones.
     pub(crate) fn all_opened(&self) -> Vec<Arc<LocalSocket>> {
         self.tables.read().opened.values().flatten().cloned().collect()
     }
 
-    /// Whether the log has heard of this socket.
+    /// Returns whether this socket was opened in the Raft log.
     pub(crate) fn is_opened(&self, socket: &LocalSocket) -> bool {
         let tables = self.tables.read();
         let opened = tables.opened.get(&socket.session);
         opened.is_some_and(|opened| opened.iter().any(|local| local.id == socket.id))
     }
 
-    /// The newest open socket of this session here, of those that the log has heard of.
+    /// Returns the session's newest socket on this node that was opened in the Raft log and is still connected.
     pub(crate) fn newest(&self, session: &SessionKey) -> Option<Arc<LocalSocket>> {
         let tables = self.tables.read();
         let opened = tables.opened.get(session)?;
         opened.iter().rev().find(|local| !local.is_closed()).cloned()
     }
 
-    /// All sockets of this node, and whether each was its session's current one when last heard of.
+    /// Returns all sockets on this node, each with whether it is its session's current one.
     pub(crate) fn all(&self) -> Vec<(Arc<LocalSocket>, bool)> {
         let tables = self.tables.read();
         let is_current = |socket: &LocalSocket| {
@@ -168,39 +169,40 @@ impl LocalSessions {
         tables.sockets.values().map(|socket| (socket.clone(), is_current(socket))).collect()
     }
 
-    /// A socket of this node, whether its session's current one or not.
+    /// Returns a socket on this node, whether or not it is current.
     pub(crate) fn socket(&self, id: &SocketId) -> Option<Arc<LocalSocket>> {
         self.tables.read().sockets.get(id).cloned()
     }
 
-    /// All sockets of this node whose player proved by such a token to be himself.
+    /// Returns all sockets on this node that authenticated with a token that matches the predicate.
     pub(crate) fn with_token(&self, such: impl Fn(TokenId) -> bool) -> Vec<Arc<LocalSocket>> {
         let tables = self.tables.read();
         let is_such = |socket: &LocalSocket| socket.token.is_some_and(|held| such(held.id));
         tables.sockets.values().filter(|socket| is_such(socket)).cloned().collect()
     }
 
-    /// How many sockets this node holds.
+    /// Returns the number of sockets on this node.
     pub(crate) fn count(&self) -> usize {
         self.tables.read().sockets.len()
     }
 
-    /// How many sessions have their current socket here.
+    /// Returns the number of sessions whose current socket is on this node.
     pub(crate) fn sessions(&self) -> usize {
         self.tables.read().current.len()
     }
 
-    /// The last room of this session.
+    /// Returns the session's last room and seat.
     pub(crate) fn room(&self, session: &SessionKey) -> Option<(RoomId, Seat)> {
         self.rooms.lock().get(session).map(|seated| (seated.room, seated.seat))
     }
 
-    /// Whether this node told the session that it found a match in this room.
+    /// Returns whether this node has sent the session the match notification for this room.
     pub(crate) fn is_told(&self, session: &SessionKey, room: RoomId) -> bool {
         self.rooms.lock().get(session).is_some_and(|seated| seated.room == room && seated.told)
     }
 
-    /// The session's socket sits in this room, whether it has heard so or not. False if it did before.
+    /// Records that the session's socket is seated in this room, whether or not it has been notified. Returns `false`
+    /// if it already was.
     pub(crate) fn seated(&self, local: &LocalSocket, room: RoomId, seat: Seat) -> bool {
         let mut rooms = self.rooms.lock();
         let known = rooms.get(&local.session).filter(|seated| seated.room == room);
@@ -213,7 +215,7 @@ impl LocalSessions {
         true
     }
 
-    /// The session has been told that it found a match in this room.
+    /// Records that the session was sent the match notification for this room.
     pub(crate) fn told(&self, local: &LocalSocket, room: RoomId, seat: Seat) {
         self.seated(local, room, seat);
         if let Some(seated) = self.rooms.lock().get_mut(&local.session) {
@@ -221,7 +223,7 @@ impl LocalSessions {
         }
     }
 
-    /// The opponent in this room is away, or is not. The socket to be told, if that is news for it.
+    /// Records whether the opponent in this room is disconnected. Returns the socket to notify if that is a change.
     pub(crate) fn left_alone(
         &self,
         session: &SessionKey,
@@ -255,9 +257,9 @@ mod tests {
             async move { sessions.newcomer_decided(&key("a")).await }
         });
         tokio::task::yield_now().await;
-        assert!(!goodbye.is_finished(), "the second is still on its way");
+        assert!(!goodbye.is_finished(), "the second socket is still pending");
         drop(second);
         goodbye.await.unwrap();
-        assert_eq!(sessions.arrivals.lock().len(), 1, "nothing is left of those that are decided");
+        assert_eq!(sessions.arrivals.lock().len(), 1, "decided entries are removed");
     }
 }

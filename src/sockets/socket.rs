@@ -1,8 +1,8 @@
-//! One connected client of this node, and the way to answer it.
+//! One connected client of this node, and the acks to its events.
 //!
-//! The library keeps one bounded queue per connection, written out by one task: whoever emits in
-//! order is heard in order. When that queue is full the client reads too slowly, and its transport
-//! is cut; it will reconnect and ask for the state.
+//! The library keeps one bounded queue per connection, drained by one task, so messages arrive in the order in which
+//! they were emitted. A full queue means that the client reads too slowly, and its transport is closed. It then
+//! reconnects and requests the state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,62 +27,62 @@ use crate::battle::message::OnWire;
 use crate::battle::view::View;
 use crate::events::{Event, Push};
 
-/// A token by which a player has proved to be himself.
+/// The token with which a player authenticated.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct HeldToken {
-    /// Which.
+    /// The token's ID.
     pub(crate) id: TokenId,
-    /// When its signature is good no longer, milliseconds since 1970.
+    /// Its expiry, in milliseconds since the Unix epoch.
     pub(crate) expires_ms: u64,
 }
 
-/// Who was let in.
+/// A client that passed the handshake.
 pub(crate) struct Visitor {
-    /// Whose connection it is.
+    /// The client's session.
     pub(crate) session: SessionKey,
-    /// The client's address, without port.
+    /// The client's IP address.
     pub(crate) address: Arc<str>,
-    /// Whether the client chose its session id.
+    /// Whether the client chose its session ID.
     pub(crate) chosen: bool,
-    /// The token by which its player proved to be himself.
+    /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
 }
 
 /// A socket held by this node.
 pub(crate) struct LocalSocket {
-    /// Its id, unique in the cluster.
+    /// The socket's ID, unique in the cluster.
     pub(crate) id: SocketId,
-    /// Whose it is.
+    /// The socket's session.
     pub(crate) session: SessionKey,
-    /// The client's address, without port.
+    /// The client's IP address.
     pub(crate) address: Arc<str>,
-    /// Whether the client chose its session id.
+    /// Whether the client chose its session ID.
     pub(crate) chosen: bool,
-    /// The token by which its player proved to be himself.
+    /// The token with which the player authenticated.
     pub(crate) token: Option<HeldToken>,
     line: Arc<Line>,
     pulse: Arc<Pulse>,
 }
 
-/// When a client last showed life. Apart from the socket, so that event handlers, which live as long
-/// as the library's socket, do not keep themselves alive.
+/// The time of a client's last heartbeat response. It is separate from the socket to avoid a reference cycle through
+/// the event handlers, which live as long as the library's socket.
 pub(crate) struct Pulse {
     born: Instant,
     last_ms: AtomicU64,
 }
 
 impl Pulse {
-    /// Counts from now.
+    /// Starts counting from now.
     pub(crate) fn new() -> Self {
         Self { born: Instant::now(), last_ms: AtomicU64::new(0) }
     }
 
-    /// The client has answered.
+    /// Records a heartbeat response.
     pub(crate) fn beat(&self) {
         self.last_ms.store(self.age_ms(), Ordering::Relaxed);
     }
 
-    /// Milliseconds since the last answer, or since the connection was made.
+    /// Returns the milliseconds since the last response, or since the connection was made.
     pub(crate) fn silent_ms(&self) -> u64 {
         self.age_ms().saturating_sub(self.last_ms.load(Ordering::Relaxed))
     }
@@ -108,17 +108,17 @@ impl LocalSocket {
         Self { id, session, address, chosen, token, line, pulse }
     }
 
-    /// Whether its connection is gone.
+    /// Returns whether the connection is closed.
     pub(crate) fn is_closed(&self) -> bool {
         self.line.is_closed()
     }
 
-    /// Milliseconds since the client last answered a heartbeat.
+    /// Returns the milliseconds since the client last responded to a heartbeat.
     pub(crate) fn silent_ms(&self) -> u64 {
         self.pulse.silent_ms()
     }
 
-    /// Sends an event with one argument. A match comes some time behind the word that its player is queued.
+    /// Sends an event with one argument. A match notification is delayed until shortly after the queue ack.
     pub(crate) fn push<T: Serialize>(&self, push: Push, argument: &T) {
         if push == Push::MatchSuccess {
             self.line.rest();
@@ -127,7 +127,7 @@ impl LocalSocket {
         debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "told");
     }
 
-    /// Sends an event that is none of the game's, with a tuple of arguments.
+    /// Sends a non-game event with a tuple of arguments.
     pub(crate) fn announce<T: Serialize>(&self, event: &str, arguments: &T) {
         self.line.tell_all(event, arguments);
     }
@@ -137,12 +137,12 @@ impl LocalSocket {
         self.line.tell_all(Push::Ping.name(), &[(); 0]);
     }
 
-    /// Cuts the transport, so that the client reconnects by itself.
+    /// Closes the transport, so that the client reconnects automatically.
     pub(crate) fn cut(&self, why: Cut) {
         self.line.cut(why);
     }
 
-    /// Ends the connection so that the client does not come back by itself.
+    /// Disconnects the client so that it does not reconnect automatically.
     pub(crate) fn dismiss(&self, why: Cut) {
         self.line.dismiss(why);
     }
@@ -176,12 +176,12 @@ impl Audience for LocalSocket {
     }
 }
 
-/// Answers `startAnimation` when no clock stands still for it. That event is never refused: newer clients play the last turn
-/// after the battle has ended, say so, and take a refusal for an order to leave before the result is shown.
+/// The ack for `startAnimation` when no clock is paused for it. That event is never rejected: newer clients send it
+/// while playing the last turn after the battle has ended, and on a rejection they leave before showing the result.
 pub(crate) const NO_ANIMATION: &str = "disabled";
 
-/// Owes a client one answer, and gives it in any case, since a query that is never answered blocks a
-/// client's page: dropped unused it says that the battle can't be reached now.
+/// Sends exactly one ack for an event, because a missing ack blocks the client's page. If dropped unused, it reports
+/// that the battle is temporarily unavailable.
 pub(crate) struct Responder {
     socket: Arc<LocalSocket>,
     event: Event,
@@ -190,7 +190,7 @@ pub(crate) struct Responder {
 }
 
 impl Responder {
-    /// For one received event; the receiver is told when the answer has been given.
+    /// Creates the responder for a received event. The returned receiver completes once the ack has been sent.
     pub(crate) fn new(
         socket: Arc<LocalSocket>,
         event: Event,
@@ -200,12 +200,12 @@ impl Responder {
         (Self { socket, event, ack: Some(ack), done: Some(done) }, answered)
     }
 
-    /// The event it answers.
+    /// Returns the event to which this responds.
     pub(crate) fn event(&self) -> Event {
         self.event
     }
 
-    /// It worked.
+    /// Sends a success ack.
     pub(crate) fn success<T: Serialize>(mut self, data: T) {
         self.send(&Envelope::Success { data: Some(data) });
         if self.event == Event::JoinMatchmaking {
@@ -213,12 +213,12 @@ impl Responder {
         }
     }
 
-    /// The client watches no battle any more.
+    /// Sends the ack for having stopped spectating.
     pub(crate) fn left_spectate(self) {
         self.answer(&Envelope::<()>::LeftSpectate { data: Status::of("LEFT_SPECTATE") });
     }
 
-    /// It did not.
+    /// Sends an error ack.
     pub(crate) fn refuse(self, refusal: Refusal) {
         if self.event == Event::StartAnimation {
             return self.success(NO_ANIMATION);
@@ -226,13 +226,13 @@ impl Responder {
         self.answer(&Envelope::<()>::Error(refusal));
     }
 
-    /// It did not, under the event's own code.
+    /// Sends an error ack with the event's own error code.
     pub(crate) fn error(self, details: impl Into<String>) {
         let code = self.event.error_code();
         self.refuse(Refusal::new(code, details));
     }
 
-    /// Nothing to say: the event has no acknowledgement.
+    /// Sends nothing, for an event that has no ack.
     pub(crate) fn silent(mut self) {
         self.ack = None;
     }
@@ -246,7 +246,7 @@ impl Responder {
             self.socket.line.answer(ack, envelope);
         }
         if let Some(done) = self.done.take() {
-            // The socket's task may have ended; then nobody waits.
+            // The socket's task may have ended and dropped the receiver.
             let _ = done.send(());
         }
     }

@@ -1,6 +1,6 @@
-//! Shapes on the Socket.IO wire (contract 3.3-3.6); `events.rs` has the names.
+//! Socket.IO wire types (contract 3.3-3.6). The event names are in `events.rs`.
 //!
-//! Everything else speaks of [`Event`]s, [`Push`](crate::events::Push)es and typed answers.
+//! All other code uses [`Event`], [`Push`](crate::events::Push) and typed acks.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{PlayerId, RoomId};
@@ -12,8 +12,8 @@ use crate::battle::view::{BattleView, View};
 use crate::events::Event;
 
 impl Event {
-    /// What it answers when the cluster has no quorum in time (contract 3.3), or the battle's worker is
-    /// too busy: it may have happened, and a retry with the same request id is safe.
+    /// Returns the error ack for when there is no quorum in time (contract 3.3) or the battle's worker is too busy. The
+    /// event may have taken effect; a retry with the same request ID is safe.
     pub(crate) fn unavailable(self) -> Refusal {
         match self {
             Self::JoinMatchmaking => {
@@ -28,39 +28,39 @@ impl Event {
     }
 }
 
-/// An acknowledgement (contract 3.3).
+/// An ack (contract 3.3).
 #[derive(Debug, Serialize)]
 #[serde(tag = "status")]
 pub(crate) enum Envelope<T> {
-    /// It worked; `data` is missing when there is no value.
+    /// Success. `data` is absent if there is no value.
     #[serde(rename = "SUCCESS")]
     Success {
-        /// The answer.
+        /// The result.
         #[serde(skip_serializing_if = "Option::is_none")]
         data: Option<T>,
     },
-    /// It did not.
+    /// Failure.
     #[serde(rename = "ERROR")]
     Error(Refusal),
-    /// How newer clients know that `leaveSpectateBattle` has worked.
+    /// The status by which newer clients recognise that `leaveSpectateBattle` succeeded.
     #[serde(rename = "LEFT_SPECTATE")]
     LeftSpectate {
-        /// The same word once more.
+        /// The same status again.
         data: Status,
     },
 }
 
-/// Why not: a stable code and details that clients search for known words.
+/// An error ack: a stable code, and details that clients search for known keywords.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(crate) struct Refusal {
-    /// Stable.
+    /// A stable error code.
     pub(crate) code: &'static str,
     /// Free text.
     pub(crate) details: String,
 }
 
 impl Refusal {
-    /// A refusal.
+    /// Creates an error.
     pub(crate) fn new(code: &'static str, details: impl Into<String>) -> Self {
         Self { code, details: details.into() }
     }
@@ -73,27 +73,27 @@ pub(crate) struct Status {
 }
 
 impl Status {
-    /// The ticket stands.
+    /// The ticket is in the queue.
     pub(crate) const QUEUED: Self = Self { status: "QUEUED" };
-    /// There is no ticket (any more).
+    /// There is no ticket, or it was removed.
     pub(crate) const CANCELED: Self = Self { status: "CANCELED" };
-    /// Marked ready.
+    /// The player was marked ready.
     pub(crate) const READY: Self = Self { status: "READY" };
-    /// The choice is stored.
+    /// The choice was stored.
     pub(crate) const ACTION_ACCEPTED: Self = Self { status: "ACTION_ACCEPTED" };
 
-    /// Any other word.
+    /// Creates any other status.
     pub(crate) const fn of(status: &'static str) -> Self {
         Self { status }
     }
 
-    /// The word.
+    /// Returns the status as a string.
     pub(crate) fn text(self) -> &'static str {
         self.status
     }
 }
 
-/// A match that was made.
+/// Notification of a new match.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct MatchSuccess<'a> {
@@ -111,7 +111,7 @@ pub(crate) struct Opponent<'a> {
     pub(crate) name: &'a str,
 }
 
-/// A room that is closed.
+/// Notification that a room was closed.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RoomClosed {
@@ -119,14 +119,14 @@ pub(crate) struct RoomClosed {
     pub(crate) room_id: RoomId,
 }
 
-/// Clocks as they are now.
+/// The current state of the clocks.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct TimerSnapshot<'a> {
-    /// The receiver's own; after a reconnect player A's, then player B's.
+    /// The recipient's own clock. After a reconnect, player A's and then player B's.
     pub(crate) snapshots: &'a [ClockSnapshot],
 }
 
-/// A running battle, to the player who comes back to it.
+/// A running battle, sent to a player who reconnects to it.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct BattleReconnect<'a> {
@@ -136,44 +136,44 @@ pub(crate) struct BattleReconnect<'a> {
     should_redirect: bool,
     /// Always `active`.
     battle_state: &'static str,
-    /// The state as this player may see it. The next `stateDelta` changes it.
+    /// The state as visible to this player. The next `stateDelta` applies to it.
     #[schema(value_type = BattleView)]
     full_battle_state: &'a View,
 }
 
 impl<'a> BattleReconnect<'a> {
-    /// Back in this room, where this is the state.
+    /// Creates the message for this room and state.
     pub(crate) fn new(room_id: RoomId, full_battle_state: &'a View) -> Self {
         Self { room_id, should_redirect: true, battle_state: "active", full_battle_state }
     }
 }
 
-/// The end of a reconnect.
+/// The last message of a reconnect.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ReconnectTest {
     message: &'static str,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     timestamp: u64,
 }
 
 impl ReconnectTest {
-    /// Said at this time.
+    /// Creates the message with this timestamp.
     pub(crate) fn at(timestamp: u64) -> Self {
         Self { message: "Connection test after reconnect", timestamp }
     }
 }
 
-/// A player who has lost the connection.
+/// Notification that a player has disconnected.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct OpponentDisconnected {
     #[schema(value_type = NanoIdText)]
     pub(crate) disconnected_player_id: PlayerId,
-    /// Milliseconds until the absent player loses.
+    /// Milliseconds until the disconnected player loses.
     pub(crate) grace_time_remaining: u64,
 }
 
-/// A player who is back.
+/// Notification that a player has reconnected.
 #[derive(Debug, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct OpponentReconnected {
@@ -181,23 +181,23 @@ pub(crate) struct OpponentReconnected {
     pub(crate) reconnected_player_id: PlayerId,
 }
 
-/// A limit that a client has nearly reached.
+/// A rate limit that a client has nearly reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RateLimitWarning {
     #[schema(inline)]
     pub(crate) limit: Limited,
-    /// The event, if it has a limit of its own.
+    /// The event, if it has its own limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub(crate) event: Option<&'static str>,
-    /// What may come in a second, in the long run.
+    /// The sustained rate per second.
     pub(crate) per_second: u32,
-    /// What may come at once.
+    /// The maximum burst.
     pub(crate) burst: u32,
 }
 
-/// Whose limit it is.
+/// The scope of a rate limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Limited {
@@ -208,7 +208,7 @@ pub(crate) enum Limited {
 }
 
 impl Limited {
-    /// As on the wire.
+    /// Returns the name used on the wire.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Socket => "socket",
@@ -219,22 +219,22 @@ impl Limited {
     }
 }
 
-/// Counts of the whole cluster.
+/// Cluster-wide counts.
 // Contract 3.5.1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ServerState {
     /// Players with at least one live connection.
     pub(crate) online_players: u64,
-    /// Queue entries.
+    /// Number of tickets in the queue.
     pub(crate) matchmaking_queue: u64,
-    /// Rooms of any status.
+    /// Number of rooms in any status.
     pub(crate) rooms: u64,
-    /// Twice the running rooms.
+    /// Twice the number of running rooms.
     pub(crate) players_in_rooms: u64,
 }
 
-/// What a client may say when it connects (contract 3.2).
+/// The `auth` object that a client may send when it connects (contract 3.2).
 #[derive(Debug, Default, Deserialize)]
 pub(crate) struct HandshakeAuth {
     #[serde(default)]
@@ -242,35 +242,35 @@ pub(crate) struct HandshakeAuth {
 }
 
 impl HandshakeAuth {
-    /// Its token; what is no text is none.
+    /// Returns the token if it is a non-empty string.
     pub(crate) fn token(&self) -> Option<String> {
         self.token.as_str().filter(|token| !token.is_empty()).map(str::to_owned)
     }
 }
 
-/// Handshake refusals, the `message` of `CONNECT_ERROR` (contract 3.2).
+/// Handshake errors, sent as the `message` of `CONNECT_ERROR` (contract 3.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HandshakeError {
-    /// No `playerId` in the query.
+    /// The query has no `playerId`.
     PlayerIdRequired,
-    /// No such player.
+    /// The player does not exist.
     PlayerNotFound,
-    /// A registered player without a token.
+    /// A registered player sent no token.
     TokenRequired,
-    /// Not one of ours, or expired.
+    /// The token was not issued by this server, or has expired.
     InvalidToken,
-    /// Revoked.
+    /// The token was revoked.
     TokenBlacklisted,
-    /// Somebody else's token.
+    /// The token belongs to another player.
     TokenMismatch,
-    /// This node can't say now.
+    /// This node cannot authenticate the client right now.
     AuthenticationError,
-    /// The player may not play, or nobody from where he comes.
+    /// The player or their network is banned.
     Banned,
 }
 
 impl HandshakeError {
-    /// All of them.
+    /// All variants.
     pub(crate) const ALL: [Self; 8] = [
         Self::PlayerIdRequired,
         Self::PlayerNotFound,
@@ -282,7 +282,7 @@ impl HandshakeError {
         Self::Banned,
     ];
 
-    /// What the client is told.
+    /// Returns the error code sent to the client.
     pub(crate) fn text(self) -> &'static str {
         match self {
             Self::PlayerIdRequired => "PLAYER_ID_REQUIRED",

@@ -1,9 +1,8 @@
-//! A server that another process of this program starts, reads and ends.
+//! A server that runs as a child process of this program.
 //!
-//! Promises: a child does not outlive its parent, however that ends. The parent holds the other end
-//! of the child's standard input and the child, started with [`LIFELINE`], stops when that closes,
-//! which the kernel sees to. Each line that it writes is handed over whole and in order, but for the
-//! one that says READY, which is for the parent.
+//! A child never outlives its parent, however the parent exits: the parent holds the write end of the child's standard
+//! input, and a child started with [`LIFELINE`] stops when the kernel closes it. Each line of the child's output is
+//! forwarded whole and in order, except for the READY line, which the parent consumes.
 
 use std::io;
 use std::process::{ExitStatus, Stdio};
@@ -17,10 +16,10 @@ use tokio::task::JoinHandle;
 
 use super::output::Gone;
 
-/// The hidden flag with which a server stops once its standard input is closed.
+/// The hidden flag that makes a server stop when its standard input is closed.
 pub(crate) const LIFELINE: &str = "end-with-stdin";
 
-/// Which of its outputs a child wrote to.
+/// An output stream of a child.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stream {
     /// Standard output.
@@ -29,7 +28,7 @@ pub(crate) enum Stream {
     Err,
 }
 
-/// A started child. Dropped, it is killed.
+/// A running child process. Killed on drop.
 pub(crate) struct ChildServer {
     process: Child,
     ready: Option<oneshot::Receiver<Json>>,
@@ -37,10 +36,10 @@ pub(crate) struct ChildServer {
     lifeline: Option<ChildStdin>,
 }
 
-/// A command for `serverv2 <subcommand>`, this very program.
+/// Builds a command that runs `serverv2 <subcommand>` with the current executable.
 pub(crate) fn command(subcommand: &str) -> io::Result<Command> {
     let program = std::env::current_exe()?;
-    // A program that was built anew while it runs starts its children from the file it runs itself.
+    // If the binary is rebuilt while this process runs, children must still use the running version.
     let mut command = if cfg!(target_os = "linux") {
         let mut command = Command::new("/proc/self/exe");
         command.arg0(program);
@@ -53,18 +52,18 @@ pub(crate) fn command(subcommand: &str) -> io::Result<Command> {
 }
 
 impl ChildServer {
-    /// Starts a [`command`]; `hear` gets its lines, the next one of a stream once it is done with the last one. Where it
-    /// fails nobody wants them any more: the child notices that it can't write them.
+    /// Starts a [`command`] and passes its output lines to `hear`, one at a time per stream. If `hear` fails, that
+    /// stream is no longer read and the child's writes to it fail.
     pub(crate) fn start<H, F>(mut command: Command, hear: H) -> io::Result<Self>
     where
         H: Fn(Stream, String) -> F + Send + Sync + 'static,
         F: Future<Output = Result<(), Gone>> + Send + 'static,
     {
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        // A terminal's Ctrl-C is for the parent, which stops its children in its own way.
+        // A separate process group keeps Ctrl-C from reaching the child. The parent stops its children itself.
         command.process_group(0).kill_on_drop(true);
         let mut process = command.spawn()?;
-        let missing = || io::Error::other("its input and output are not connected");
+        let missing = || io::Error::other("the child's standard streams are not connected");
         let lifeline = process.stdin.take().ok_or_else(missing)?;
         let out = process.stdout.take().ok_or_else(missing)?;
         let err = process.stderr.take().ok_or_else(missing)?;
@@ -77,28 +76,28 @@ impl ChildServer {
         Ok(Self { process, ready: Some(ready), readers, lifeline: Some(lifeline) })
     }
 
-    /// What it says when it is ready; `None` if it ends before. To be asked once.
+    /// Waits for the child's READY line. Returns `None` if it exits first. Call this only once.
     pub(crate) async fn ready(&mut self) -> Option<Json> {
         self.ready.take()?.await.ok()
     }
 
-    /// Lets it stop gracefully, without waiting for its end.
+    /// Requests a graceful stop, without waiting for the exit.
     pub(crate) fn let_go(&mut self) {
         self.lifeline = None;
     }
 
-    /// `kill -9`, without waiting for its end.
+    /// Sends SIGKILL, without waiting for the exit.
     pub(crate) fn kill(&mut self) {
-        // It can only have ended already.
+        // This fails only if the child has already exited.
         let _ = self.process.start_kill();
     }
 
-    /// Waits for its end.
+    /// Waits for the child to exit.
     pub(crate) async fn ended(&mut self) -> io::Result<ExitStatus> {
         self.process.wait().await
     }
 
-    /// Waits until all that it wrote before its end has been handed over.
+    /// Waits until all of the exited child's output has been forwarded.
     pub(crate) async fn read_out(&mut self) {
         for reader in self.readers.drain(..) {
             let _ = reader.await;
@@ -119,7 +118,7 @@ async fn each_line<H, F>(
     while let Ok(Some(line)) = lines.next_segment().await {
         let line = String::from_utf8_lossy(&line).into_owned();
         match ready_in(&line).filter(|_| stream == Stream::Out) {
-            // Nobody may be waiting for it.
+            // The receiver may have been dropped.
             Some(ready) => drop(tell_ready.take().map(|tell| tell.send(ready))),
             None if hear(stream, line).await.is_err() => return,
             None => {}
@@ -127,7 +126,7 @@ async fn each_line<H, F>(
     }
 }
 
-/// The line `READY {json}` that a server prints for programs.
+/// Parses the machine-readable line `READY {json}` that a server prints.
 fn ready_in(line: &str) -> Option<Json> {
     serde_json::from_str(line.strip_prefix("READY ")?).ok()
 }

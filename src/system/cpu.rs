@@ -1,20 +1,20 @@
-//! Processor time of this process, as shares of the time that passed between two looks.
+//! CPU usage of this process, as a fraction of the time between two samples.
 
 use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-/// Processor time used so far, in user and system mode.
+/// Returns the CPU time used so far, in user and system mode.
 pub(crate) fn used() -> Duration {
     Duration::try_from(clock_gettime(ClockId::ProcessCPUTime)).unwrap_or_default()
 }
 
-/// The look before.
+/// Holds the previous sample.
 #[derive(Default)]
 pub(crate) struct Cpu(Option<(Instant, Duration)>);
 
 impl Cpu {
-    /// Percent of one core since the last call, or since the process began to serve.
+    /// Returns the usage in percent of one core since the last call, or since the process started serving.
     pub(crate) fn percent(&mut self, used: Duration, uptime: Duration) -> f64 {
         let (wall, used_before) = match self.0 {
             Some((at, used)) => (at.elapsed(), used),
@@ -22,7 +22,7 @@ impl Cpu {
         };
         self.0 = Some((Instant::now(), used));
         let used = used.saturating_sub(used_before).as_secs_f64();
-        // The first look may come in the first instant.
+        // The first sample may be taken immediately after the start.
         100.0 * used / wall.as_secs_f64().max(0.001)
     }
 }

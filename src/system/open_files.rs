@@ -1,29 +1,27 @@
-//! How many files this process may have open, and so how many connections it serves: each is one.
+//! The open file limit, and the connection limit derived from it: each connection is one file descriptor.
 //!
-//! Systems start programs with a low soft limit (1,024 on many) below a hard one that the program may
-//! raise itself to. A server that doesn't would refuse its thousandth player. Where the hard limit leaves
-//! no room for the usual number of connections and nobody asked for one, there are fewer of them; who
-//! asked for more than fit is warned and gets what was asked for.
+//! Systems start programs with a low soft limit (often 1,024), which the program may raise to the hard limit. Without
+//! that, the server would refuse connections at about a thousand players. If the hard limit is too low for the default
+//! number of connections, the default is reduced. An explicit setting that does not fit is used anyway, with a warning.
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tracing::{info, warn};
 
-/// Files that are no client's connection: the log, snapshots, peers, the standard streams.
+/// File descriptors reserved for other uses: the Raft log, snapshots, peers and the standard streams.
 const OWN_FILES: usize = 256;
-/// Connections served at once where the setting says nothing and the limit allows it.
+/// Default connection limit, if the open file limit allows it.
 pub(crate) const CONNECTIONS_USUAL: usize = 20_000;
 
-/// Raises the soft limit to the hard one, and says how many connections are to be served at once.
-/// `asked` is the setting, if it was given.
+/// Raises the soft limit to the hard limit, and returns the connection limit. `asked` is the configured value, if any.
 pub(crate) fn connections_max(asked: Option<usize>) -> usize {
     let Rlimit { current: before, maximum } = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        warn!(%error, ?before, ?maximum, "the limit of open files can't be raised");
+        warn!(%error, ?before, ?maximum, "failed to raise the open file limit");
     }
-    // None means that there is no limit.
+    // `None` means unlimited.
     let now = getrlimit(Resource::Nofile).current;
     let connections = served(asked, now);
-    info!(?before, ?now, connections, "limit of open files");
+    info!(?before, ?now, connections, "open file limit");
     if now.is_some_and(|now| connections > fitting(now)) {
         warn!(
             ?now,
@@ -35,14 +33,14 @@ pub(crate) fn connections_max(asked: Option<usize>) -> usize {
     connections
 }
 
-/// How many connections to serve under this limit of open files.
+/// Returns the connection limit for this open file limit.
 fn served(asked: Option<usize>, limit: Option<u64>) -> usize {
     let fitting = limit.map_or(CONNECTIONS_USUAL, fitting);
-    // A server that serves nobody is of no use: then it is warned.
+    // Allow at least one connection; the caller then logs a warning.
     asked.unwrap_or_else(|| fitting.clamp(1, CONNECTIONS_USUAL))
 }
 
-/// Connections for which this limit leaves room.
+/// Returns the number of connections that fit in this open file limit.
 fn fitting(limit: u64) -> usize {
     usize::try_from(limit).unwrap_or(usize::MAX).saturating_sub(OWN_FILES)
 }

@@ -1,11 +1,11 @@
-//! What this process writes to standard output and standard error.
+//! All writes of this process to standard output and standard error.
 //!
-//! Promises: nobody who writes waits for who reads. Each of the two has a thread and a bounded queue ([`outlet`]), so a
-//! reader that hangs, a terminal that was stopped, a pipe without a reader and a full disk cost lines and nothing else.
-//! Lines stay whole and in order; where both streams are one file, they share one queue. Whoever ends the process calls
-//! [`finish`], which gives the last lines time to be written.
+//! A writer never waits for the reader. Each stream has a thread and a bounded queue ([`outlet`]), so a stalled reader,
+//! a paused terminal, a closed pipe or a full disk only causes lines to be dropped. Lines stay whole and in order; if
+//! both streams are the same file, they share one queue. Call [`finish`] before exiting, so that the last lines have
+//! time to be written.
 //!
-//! Nothing else may write there: `println!` panics where nobody reads, and blocks where nobody goes on reading.
+//! Nothing else may write to these streams: `println!` panics if the reader is gone and blocks if it stalls.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
@@ -22,9 +22,9 @@ mod outlet;
 use outlet::Outlet;
 pub(crate) use outlet::{Gone, tell_losses_by};
 
-/// Time for a panic's message to be written before the thread unwinds, which may end the process.
+/// Timeout for writing a panic message before the thread unwinds, which may end the process.
 const PANIC_PATIENCE: Duration = Duration::from_millis(50);
-/// Pause between two looks at what is still to be written.
+/// Interval between polls of the output queues.
 const LOOK_AGAIN: Duration = Duration::from_millis(5);
 
 static OUTPUTS: LazyLock<Outputs> = LazyLock::new(|| {
@@ -41,29 +41,29 @@ struct Outputs {
     err: Outlet,
 }
 
-/// A descriptor of its own, without the buffer and the lock of the standard library.
+/// Duplicates the descriptor, to bypass the standard library's buffer and lock.
 fn open(stream: BorrowedFd<'_>) -> Option<File> {
     stream.try_clone_to_owned().ok().map(File::from)
 }
 
-/// Says something to whoever called: some lines on standard output.
+/// Prints lines to standard output.
 pub(crate) fn say(text: &str) {
     OUTPUTS.out.push(line(text));
 }
 
-/// Says on standard error why something was not done.
+/// Prints an error message to standard error.
 pub(crate) fn complain(text: &str) {
     OUTPUTS.err.push(line(text));
 }
 
-/// Text that is styled for a terminal already, as it is.
+/// Prints text that is already styled for a terminal, without escaping it.
 pub(crate) fn say_styled(text: &str, is_error: bool) {
     let outlet = if is_error { &OUTPUTS.err } else { &OUTPUTS.out };
     outlet.push(text.as_bytes().to_vec());
 }
 
-/// Passes on what a child of this process wrote to its standard error. Waits for room, so that it is the child who
-/// notices a reader that hangs, drops lines and counts them; fails once nobody reads any more.
+/// Forwards a line from a child's standard error. Waits for queue space, so that it is the child that notices a stalled
+/// reader and drops and counts lines. Fails once the reader is gone.
 pub(crate) async fn pass_on(text: &str) -> Result<(), Gone> {
     let line = line(text);
     while !OUTPUTS.err.has_room_to_pass_on()? {
@@ -73,32 +73,32 @@ pub(crate) async fn pass_on(text: &str) -> Result<(), Gone> {
     Ok(())
 }
 
-/// Keeps what can't be written now, for a process that only passes on; see [`pass_on`].
+/// Retains lines whose write fails, for a process that only forwards output; see [`pass_on`].
 pub(crate) fn keep_what_fails() {
     OUTPUTS.err.keep_what_fails();
 }
 
-/// Lines of both streams that were dropped since the process began.
+/// Returns the number of lines dropped from both streams since the process started.
 pub(crate) fn dropped() -> u64 {
     let Outputs { out, err } = &*OUTPUTS;
     if out.is(err) { out.dropped() } else { out.dropped() + err.dropped() }
 }
 
-/// Waits until all is written, for as long as that takes.
+/// Waits without a timeout until everything has been written.
 pub(crate) async fn written() {
     while !(OUTPUTS.out.is_written() && OUTPUTS.err.is_written()) {
         tokio::time::sleep(LOOK_AGAIN).await;
     }
 }
 
-/// What is not written yet is not waited for any more.
+/// Stops waiting for lines that have not been written yet.
 pub(crate) fn give_up() {
     OUTPUTS.out.give_up();
     OUTPUTS.err.give_up();
 }
 
-/// Waits until all is written, or has been given its time. Fails if something of standard output was lost, but not
-/// where its reader went away: who reads the first line alone wants no more.
+/// Waits until everything has been written or the timeout expires. Fails if any standard output was lost, unless its
+/// reader closed the pipe, as `head` does.
 pub(crate) fn finish(patience: Option<Duration>) -> io::Result<()> {
     let until = patience.map(|patience| Instant::now() + patience);
     OUTPUTS.out.wait(until);
@@ -106,7 +106,7 @@ pub(crate) fn finish(patience: Option<Duration>) -> io::Result<()> {
     OUTPUTS.out.failure().map_or(Ok(()), Err)
 }
 
-/// The message of a panic goes the same way as all else.
+/// Installs a panic hook that writes through the output queue.
 pub(crate) fn tell_panics() {
     std::panic::set_hook(Box::new(|info: &PanicHookInfo<'_>| {
         let thread = std::thread::current();
@@ -120,14 +120,14 @@ pub(crate) fn tell_panics() {
     }));
 }
 
-/// After a panic: a second one in the same thread ends the process at once.
+/// Briefly waits for a panic message to be written, because a second panic in the same thread aborts the process.
 pub(crate) fn settle() {
     if !OUTPUTS.err.hangs(PANIC_PATIENCE) {
         OUTPUTS.err.wait(Some(Instant::now() + PANIC_PATIENCE));
     }
 }
 
-/// For log lines, one with each write.
+/// Writer for log lines. Each write is one line.
 pub(crate) struct LogLines;
 
 impl io::Write for LogLines {
@@ -147,13 +147,13 @@ fn line(text: &str) -> Vec<u8> {
     line
 }
 
-/// Text that does nothing but stand there, whoever wrote it: what would move a terminal's cursor, change its colours,
-/// end a line or turn the direction of writing is written as `\u{…}`, but for what `may` stay.
+/// Escapes, as `\u{…}`, all characters that could move a terminal's cursor, change its colours, end a line or change
+/// the text direction, except those that `may` allows.
 pub(crate) fn plain(text: &str, may: impl Fn(char) -> bool) -> Cow<'_, str> {
     escaped(text, may, |character| character.escape_default().to_string())
 }
 
-/// The same within JSON, where such a character can only stand inside a string.
+/// Like [`plain`] for JSON, in which such characters can occur only inside strings.
 pub(crate) fn plain_json(text: &str) -> Cow<'_, str> {
     escaped(text, |_| false, |character| format!("\\u{:04x}", u32::from(character)))
 }
@@ -174,7 +174,7 @@ fn escaped(
     Cow::Owned(plain)
 }
 
-/// Whether a terminal or an editor does something else with it than to show it.
+/// Returns whether a terminal or an editor interprets the character instead of displaying it.
 fn acts(character: char) -> bool {
     let turns = matches!(character, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     (character.is_control() && character != '\t') || turns
