@@ -1,17 +1,16 @@
-//! E-mail: what is sent (contract 9), and by whom.
+//! Sends verification emails (contract 9).
 //!
-//! With the provider `console` a mail is a line of the log, for development. With `smtp` it goes to a
-//! relay (`relay`). At most [`SENDING_MAX`] mails are on their way at once; each has
-//! [`PATIENCE`], the wait for its turn included, and what did not get through by then has failed.
+//! With the `console` provider, an email is only logged, for development. With `smtp`, it is sent to an SMTP relay
+//! (`relay`). At most [`SENDING_MAX`] emails are in flight at once. Each fails if it is not delivered within
+//! [`PATIENCE`], which includes the time spent queued.
 //!
-//! A relay may refuse a mail for now, as those do that want to know whether a stranger comes again ("greylisting"). Then
-//! its player is told that it is on its way, and it is tried again for as long as its code counts.
+//! A relay may reject an email temporarily, for example for greylisting. The request then succeeds, and the email is
+//! retried for as long as its code is valid.
 //!
-//! A password is sent over TLS alone, except to this machine: whoever sits between could else strip
-//! the relay's offer of TLS and read it. Without a password TLS is used where the relay offers it.
+//! A password is only sent over TLS, except to localhost, because an attacker on the path could otherwise strip the
+//! relay's STARTTLS offer and read it. Without a password, TLS is used if the relay offers it.
 //!
-//! Errors say what happened and never to whom: a relay's own words may quote the address, so they are
-//! not kept.
+//! Errors never include the recipient. The relay's reply text may quote the email address, so it is discarded.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -35,11 +34,11 @@ mod relay;
 #[cfg(test)]
 mod tests;
 
-/// Mails on their way at once; more wait for their turn.
+/// Maximum number of emails in flight. Further ones wait.
 const SENDING_MAX: usize = 16;
-/// Time for a mail to get through. Its player is waiting for the answer.
+/// Timeout for sending an email. The player is waiting for the response.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// Pauses before a mail that was refused for now is tried again: within the life of its code.
+/// Delays between retries of a temporarily rejected email. Their total is within the lifetime of its code.
 const AGAIN_AFTER: [Duration; 5] = [
     Duration::from_secs(15),
     Duration::from_secs(30),
@@ -47,63 +46,63 @@ const AGAIN_AFTER: [Duration; 5] = [
     Duration::from_secs(120),
     Duration::from_secs(240),
 ];
-/// Mails that wait to be tried again; one more has failed.
+/// Maximum number of emails waiting for a retry. Further ones fail.
 const WAITING_MAX: usize = 256;
 
-/// Why a mail was not sent. It may have been if the time was up.
+/// Error returned when an email is not sent. After a timeout, it may have been sent anyway.
 #[derive(Debug, thiserror::Error)]
 pub enum MailError {
-    /// The address can't stand on an envelope.
-    #[error("the address is none that mail can be sent to")]
+    /// The email address is not valid in an SMTP envelope.
+    #[error("invalid recipient email address")]
     Address,
-    /// The message can't be put together.
-    #[error("the message can't be put together: {0}")]
+    /// The message cannot be built.
+    #[error("cannot build the message: {0}")]
     Message(#[from] std::io::Error),
-    /// The time was up.
-    #[error("no answer of the relay within {PATIENCE:?}")]
+    /// Sending timed out.
+    #[error("the SMTP relay did not respond within {PATIENCE:?}")]
     TimedOut,
-    /// The relay said no, with this code.
-    #[error("the relay refused with {code} when asked {}", step.asked())]
+    /// The relay rejected a command.
+    #[error("the SMTP relay rejected {} with code {code}", step.asked())]
     Refused {
-        /// What it was asked.
+        /// The step that was rejected.
         step: Step,
-        /// Its answer.
+        /// The SMTP reply code.
         code: String,
-        /// Whether it may say yes later.
+        /// Whether the rejection is temporary.
         for_now: bool,
     },
-    /// The relay can't be reached, or breaks off.
-    #[error("the relay can't be used: {0}")]
+    /// The relay is unreachable, or the connection failed.
+    #[error("cannot use the SMTP relay: {0}")]
     Relay(String),
 }
 
-/// Why there is nobody to send mails.
+/// Error returned for invalid email settings.
 #[derive(Debug, thiserror::Error)]
 pub enum MailSetupError {
-    /// The sender's address is none.
-    #[error("EMAIL_FROM is no address: {0}")]
+    /// The sender's email address is invalid.
+    #[error("EMAIL_FROM is not a valid email address: {0}")]
     From(String),
-    /// TLS can't be set up.
-    #[error("set up TLS for the SMTP relay: {0}")]
+    /// TLS cannot be set up.
+    #[error("cannot set up TLS for the SMTP relay: {0}")]
     Tls(#[from] tokio_rustls::rustls::Error),
-    /// The file of authorities can't be used.
+    /// The CA file cannot be used.
     #[error("SMTP_CA_FILE {}: {why}", path.display())]
     Authority {
-        /// The file.
+        /// Path of the file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// Description of the error.
         why: String,
     },
 }
 
-/// Sends mails.
+/// Sends emails.
 pub struct Mailer {
     from: String,
     from_name: String,
     way: Way,
     places: Arc<Semaphore>,
     patience: Duration,
-    /// The mail that waits to be tried again, by its receiver: one with a newer code takes its place.
+    /// Id of the email awaiting a retry, by recipient. An email with a newer code replaces it.
     waiting: Arc<Mutex<BTreeMap<Email, NanoId>>>,
     again_after: &'static [Duration],
 }
@@ -114,14 +113,14 @@ enum Way {
 }
 
 impl Mailer {
-    /// Whoever the settings name; nothing is connected yet.
+    /// Creates a mailer for the configured provider, without connecting.
     pub fn new(settings: &MailSettings) -> Result<Self, MailSetupError> {
         if !is_address(&settings.from) {
             return Err(MailSetupError::From(settings.from.clone()));
         }
         let way = match (settings.provider, &settings.smtp_host) {
             (MailProvider::Smtp, Some(host)) => Way::Smtp(Arc::new(Relay::new(settings, host)?)),
-            // The settings are refused where SMTP has no host.
+            // Settings validation rejects SMTP without a host.
             (MailProvider::Console | MailProvider::Smtp, _) => Way::Console,
         };
         Ok(Self {
@@ -135,7 +134,7 @@ impl Mailer {
         })
     }
 
-    /// Sends a verification code. `player_name` is for the greeting.
+    /// Sends a verification code. `player_name` is used in the salutation.
     pub async fn send_code(
         &self,
         to: &Email,
@@ -151,7 +150,7 @@ impl Mailer {
                     mail.to = to.as_str(),
                     mail.subject = letter.subject,
                     mail.text = letter.text,
-                    "a mail that nobody sends: EMAIL_PROVIDER is console"
+                    "email not sent because EMAIL_PROVIDER is console"
                 );
                 return Ok(());
             }
@@ -200,7 +199,7 @@ impl Mailer {
     }
 }
 
-/// A mail that is to get through.
+/// An email being delivered to the SMTP relay.
 struct Trying {
     relay: Arc<Relay>,
     places: Arc<Semaphore>,
@@ -217,8 +216,8 @@ impl Trying {
         timeout(self.patience, sending).await.unwrap_or(Err(MailError::TimedOut))
     }
 
-    /// Tries again after each of these pauses. `waits` says whether nothing newer has taken its place, and is told when
-    /// it waits no more.
+    /// Retries after each of these delays. `waits` returns whether the email is still the newest for its recipient, and
+    /// is called with `true` when retrying ends.
     async fn again(self, pauses: &[Duration], waits: impl Fn(bool) -> bool) {
         let mut last = None;
         for pause in pauses {
@@ -240,14 +239,14 @@ impl Trying {
         }
         waits(true);
         if let Some(error) = last {
-            tracing::info!(%error, "a mail that was refused for now has not got through");
+            tracing::info!(%error, "failed to deliver an email that was temporarily rejected");
         }
     }
 }
 
 impl MailError {
-    /// Whether the same mail may be taken later. A relay that has not even let us in refuses everybody's, and an operator
-    /// has to look.
+    /// Whether a retry may succeed. A rejection before the recipient step affects all emails and needs an operator, so
+    /// it is not retried.
     fn may_pass(&self) -> bool {
         matches!(self, Self::Refused { step: Step::Receiver | Step::Message, for_now: true, .. })
     }
@@ -256,11 +255,11 @@ impl MailError {
 impl Step {
     fn asked(self) -> &'static str {
         match self {
-            Self::Greeting => "to listen (it is greeted with SMTP_HELO_NAME)",
-            Self::Login => "to log in SMTP_USER",
-            Self::Sender => "to take mail from EMAIL_FROM",
-            Self::Receiver => "to take mail for the address",
-            Self::Message => "to take the mail",
+            Self::Greeting => "the greeting (which uses SMTP_HELO_NAME)",
+            Self::Login => "the login of SMTP_USER",
+            Self::Sender => "the sender EMAIL_FROM",
+            Self::Receiver => "the recipient",
+            Self::Message => "the message",
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The program `serverv2`; see [`serverv2::cli`].
+//! The `serverv2` binary. See [`serverv2::cli`].
 
 use std::process::ExitCode;
 

@@ -1,12 +1,11 @@
-//! What a node says of itself to Prometheus (contract 1.3 and 8.6), and under which names.
+//! Prometheus metrics of a node (contract 1.3 and 8.6).
 //!
-//! Ours begin with `serverv2_`; those of the existing server stand beside them, so that its dashboards go on.
-//! Base units; every name and every label's value comes from a list in this program, so the number of
-//! series is bounded and no id of a player, session, socket or room is among them. `instance_id` on all of
-//! them is the node's own name.
+//! This server's metrics start with `serverv2_`. The Node server's names are exported as well, so that its dashboards
+//! keep working. Values use base units. Every name and label value comes from a fixed list, so cardinality is bounded
+//! and no player, session, socket or room id appears. Every series has an `instance_id` label with the node's name.
 //!
-//! The parts of the server count by themselves and know nothing of this. Here their numbers are collected
-//! when somebody asks, [`PAGE_AGE_MAX`] apart at least: whoever asks more often gets the last page again.
+//! Each component keeps its own counters and does not depend on this module, which collects them on a scrape. The page
+//! is cached for [`PAGE_AGE_MAX`].
 
 mod http;
 mod names;
@@ -44,10 +43,10 @@ use crate::system::cpu::Cpu;
 
 pub(crate) use self::http::measure;
 
-/// How old a page may be.
+/// Time for which a rendered page is cached.
 const PAGE_AGE_MAX: Duration = Duration::from_millis(200);
 
-/// The parts of a server that have something to tell.
+/// The components from which metrics are collected.
 pub(crate) struct Parts<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) readiness: &'a LocalReadiness,
@@ -60,15 +59,15 @@ pub(crate) struct Parts<'a> {
     pub(crate) redis: Option<&'a Redis>,
     pub(crate) mirror: Option<&'a Mirror>,
     pub(crate) stats: Stats,
-    /// Requests that were refused because their client asked too often.
+    /// Number of HTTP requests rejected by the rate limiter.
     pub(crate) refused: u64,
 }
 
-/// What is kept between two pages.
+/// Metrics state that persists between scrapes.
 #[derive(Default)]
 pub struct LocalMetrics {
     requests: LocalRequests,
-    // A lock, held while a page is made: the second of two askers gets the first one's.
+    // The lock is held while rendering, so a concurrent scrape reuses the result.
     last: Mutex<Last>,
 }
 
@@ -79,7 +78,7 @@ struct Last {
 }
 
 impl LocalMetrics {
-    /// The page, a fifth of a second old at most.
+    /// Returns the metrics page, which is at most 200 ms old.
     pub(crate) fn page(&self, of: &Parts<'_>) -> Result<Bytes, fmt::Error> {
         let mut last = self.last.lock();
         if let Some((at, page)) = &last.page
@@ -100,7 +99,7 @@ impl LocalMetrics {
     }
 }
 
-/// The page of a node whose log is still being replayed.
+/// Returns the metrics page of a node that is still replaying its Raft log.
 pub(crate) fn starting_page(
     readiness: &LocalReadiness,
     settings: &Settings,
@@ -123,12 +122,12 @@ fn written(registry: &Registry) -> Result<Bytes, fmt::Error> {
     Ok(text.into())
 }
 
-/// The numbers of one page.
+/// Values for one scrape.
 #[derive(Debug)]
 struct Sample {
     state: State,
     process: ProcessSample,
-    /// Missing while the node starts.
+    /// `None` while the node is starting.
     node: Option<NodeSample>,
 }
 

@@ -1,11 +1,10 @@
-//! Accepted connections: each can be cut from outside, and there are only so many.
+//! Accepted connections: limits their number, and lets other tasks close them.
 //!
-//! A websocket lives on inside a library long after its request was answered, so nobody but the
-//! stream itself can end it. [`CutStream`] is that stream; [`Connection`] is its handle, which stands
-//! in the extensions of each request that came over it. [`LocalConnections`] counts them, refuses
-//! those above the bound, and cuts all of them at the end. A stream that takes nothing of what is
-//! written to it for [`WRITE_PATIENCE`] belongs to nobody who reads, and cuts itself; so does one whose client says
-//! nothing for too long ([`silence`]).
+//! A WebSocket lives on inside a library long after its request has completed, so it can only be ended through its
+//! stream. [`CutStream`] is that stream. [`Connection`] is its handle, which is stored in the extensions of each
+//! request received on it. [`LocalConnections`] counts the connections, refuses those above the limit, and closes all
+//! of them at shutdown. A stream closes itself if a write makes no progress for [`WRITE_PATIENCE`], or if its client is
+//! idle for too long ([`silence`]).
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, HashMap};
@@ -30,26 +29,26 @@ use silence::Silence;
 pub(crate) use silence::watch;
 pub use stream::CutStream;
 
-/// Time in which a client must take something of what is written to it.
+/// Timeout for a write that makes no progress.
 pub(crate) const WRITE_PATIENCE: Duration = Duration::from_secs(15);
 
-/// Handle to one accepted connection; clones speak of the same one.
+/// Handle to an accepted connection. Clones refer to the same connection.
 #[derive(Clone)]
 pub struct Connection(Arc<Shared>);
 
 struct Shared {
     peer: SocketAddr,
-    /// For whom a proxy has connected, as it says itself.
+    /// The client's socket address, as reported by a proxy.
     client: OnceLock<SocketAddr>,
-    /// Whether it is among those of its address.
+    /// Whether the connection counts towards its IP address's limit.
     is_counted: AtomicBool,
     among: Weak<LocalConnections>,
     number: u64,
-    /// The Socket.IO session that moved here from another connection.
+    /// The Socket.IO session that was upgraded onto this connection from another.
     carries: OnceLock<String>,
     silence: Silence,
     cut: AtomicBool,
-    // A stream is read and written by different tasks: each has to hear of the cut.
+    // Different tasks read and write a stream, and both must be woken when it is closed.
     reader: AtomicWaker,
     writer: AtomicWaker,
 }
@@ -70,37 +69,37 @@ impl Connection {
         }))
     }
 
-    /// The connection over which a request came; `None` if it came over none (in tests).
+    /// Returns the connection on which a request arrived, or `None` if there is none (in tests).
     pub fn of(request: &Parts) -> Option<Self> {
         request.extensions.get().cloned()
     }
 
-    /// The client's address as this process sees it; behind a proxy that speaks HTTP, the proxy's.
+    /// Returns the client's IP address as seen by this process. Behind an HTTP proxy, it is the proxy's.
     pub fn address(&self) -> IpAddr {
-        // The same client may be seen as ::ffff:a.b.c.d by a socket that serves both families.
+        // A dual-stack socket may report an IPv4 client as ::ffff:a.b.c.d.
         self.peer().ip().to_canonical()
     }
 
-    /// The client's address with its port.
+    /// Returns the client's socket address.
     pub fn peer(&self) -> SocketAddr {
         self.0.client.get().copied().unwrap_or(self.0.peer)
     }
 
-    /// A proxy has connected for this client. Said once, before anything else.
+    /// Records the client on whose behalf a proxy has connected. Call it once, before anything else.
     fn comes_from(&self, client: SocketAddr) {
         let _ = self.0.client.set(client);
     }
 
-    /// Cuts the transport: whoever reads or writes it gets an error and drops it. Doing it twice, or
-    /// after the client left, does nothing.
+    /// Closes the transport: reads and writes fail, and their owner drops the stream. Has no effect if it is already
+    /// closed.
     pub fn close(&self) {
         self.0.cut.store(true, Ordering::Release);
         self.0.reader.wake();
         self.0.writer.wake();
     }
 
-    /// A session that began on another connection is carried by this one from now on. Said once: a
-    /// connection that became a websocket carries nothing else.
+    /// Records that a session started on another connection now uses this one. Only the first call has an effect,
+    /// because a WebSocket carries a single session.
     pub(crate) fn carry(&self, session: &str) {
         if let Some(among) = self.0.among.upgrade()
             && self.0.carries.set(session.to_owned()).is_ok()
@@ -109,7 +108,7 @@ impl Connection {
         }
     }
 
-    /// Cuts whatever carries this session, beside the connection on which it began.
+    /// Closes the connections to which this session was upgraded.
     pub(crate) fn close_carriers(&self, session: &str) {
         let Some(among) = self.0.among.upgrade() else { return };
         let first = (session.to_owned(), 0);
@@ -118,15 +117,15 @@ impl Connection {
         all.for_each(|(_, connection)| connection.close());
     }
 
-    /// A request begins: whoever answers it decides how long that lasts.
+    /// Marks the start of a request. Its handler decides how long it may take.
     pub(crate) fn ask(&self, headers: &HeaderMap) {
         self.0.silence.ask(headers);
     }
 
-    /// The request is answered, and the next one awaited. Not said of an upgrade.
+    /// Marks the end of a request, after which the connection is idle. Not called for an upgrade.
     pub(crate) fn answered(&self) {
         self.0.silence.answered();
-        // Whoever reads has to look again until when that may last.
+        // Wake the reader so that it recomputes its deadline.
         self.0.reader.wake();
     }
 
@@ -137,11 +136,11 @@ impl Connection {
 
 /// All open connections of this process.
 pub struct LocalConnections {
-    // A lock and no channel: opening and closing are short, rare, and must take effect at once.
+    // A lock instead of a channel, because opening and closing are short and rare, and must take effect immediately.
     open: Mutex<Open>,
     count: watch::Sender<usize>,
     max: usize,
-    /// How long one may be idle, if that was said.
+    /// Idle timeout, if configured.
     idle: Option<Duration>,
     write_patience: Duration,
     refused: AtomicU64,
@@ -153,19 +152,20 @@ pub struct LocalConnections {
 struct Open {
     next: u64,
     connections: BTreeMap<u64, Connection>,
-    /// How many there are of each address that is counted.
+    /// Number of counted connections per IP address.
     by_address: HashMap<IpAddr, usize>,
-    /// Those that carry a session which began on another one.
+    /// Connections that carry a session started on another connection.
     carriers: BTreeMap<(String, u64), Connection>,
 }
 
 impl LocalConnections {
-    /// None open, at most `max` at once; idle ones for so long, or by default as long as is good for who has them.
+    /// Creates an empty set that allows `max` connections. Without an `idle` timeout, a default suited to each client
+    /// applies.
     pub fn new(max: usize, idle: Option<Duration>) -> Arc<Self> {
         Self::with_patience(max, idle, WRITE_PATIENCE)
     }
 
-    /// The same, with another time in which who is written to must take something.
+    /// Like `new`, with a custom write timeout.
     pub(crate) fn with_patience(
         max: usize,
         idle: Option<Duration>,
@@ -184,17 +184,17 @@ impl LocalConnections {
         })
     }
 
-    /// From now on they come in this way. Said once, before the first one comes.
+    /// Sets how connections are accepted. Call it once, before the first connection.
     pub(crate) fn enter_by(&self, entrance: Entrance) {
         let _ = self.entrance.set(entrance);
     }
 
-    /// How they come in, unless it is by HTTP alone.
+    /// Returns the TLS and proxy configuration, or `None` for plain HTTP.
     pub(crate) fn entrance(&self) -> Option<&Entrance> {
         self.entrance.get().filter(|it| it.tls.is_some() || !it.proxies.is_empty())
     }
 
-    /// Wraps an accepted stream, or drops it (which closes it) when there are too many.
+    /// Wraps an accepted stream, or drops and thereby closes it if the limit is reached.
     pub fn admit<S>(self: &Arc<Self>, stream: S, peer: SocketAddr) -> Option<CutStream<S>> {
         let mut open = self.open.lock();
         if open.connections.len() >= self.max {
@@ -210,7 +210,8 @@ impl LocalConnections {
         Some(CutStream::new(stream, connection, place))
     }
 
-    /// Whether its address may have one more connection. Asked once, when it is known who the client is.
+    /// Counts a connection towards its IP address's limit. Returns `false` if the limit is reached. Call it once, when
+    /// the client's address is known.
     pub(crate) fn has_room_for(&self, connection: &Connection) -> bool {
         let max = self.entrance.get().map_or(0, |entrance| entrance.per_address);
         if max == 0 || self.entrance().is_some_and(|entrance| entrance.is_proxy(connection)) {
@@ -228,27 +229,27 @@ impl LocalConnections {
         true
     }
 
-    /// How many there may be.
+    /// Returns the maximum number of connections.
     pub fn max(&self) -> usize {
         self.max
     }
 
-    /// How many are open.
+    /// Returns the number of open connections.
     pub fn count(&self) -> usize {
         *self.count.borrow()
     }
 
-    /// How many were refused because there were too many.
+    /// Returns the number of connections refused because a limit was reached.
     pub fn refused(&self) -> u64 {
         self.refused.load(Ordering::Relaxed)
     }
 
-    /// How many were cut because their clients took nothing of what was written to them.
+    /// Returns the number of connections closed because their client stopped reading.
     pub fn stalled(&self) -> u64 {
         self.stalled.load(Ordering::Relaxed)
     }
 
-    /// Cuts every open connection.
+    /// Closes every open connection.
     pub fn cut_all(&self) {
         let open: Vec<Connection> = self.open.lock().connections.values().cloned().collect();
         for connection in open {
@@ -256,15 +257,15 @@ impl LocalConnections {
         }
     }
 
-    /// Waits until none is open.
+    /// Waits until no connection is open.
     pub async fn all_closed(&self) {
         let mut count = self.count.subscribe();
-        // The sender lives in `self`, so this can't end early.
+        // The sender is owned by `self`, so this cannot fail.
         let _ = count.wait_for(|count| *count == 0).await;
     }
 }
 
-/// A place among the open connections, given back when the stream is dropped.
+/// Permit for one open connection, released when its stream is dropped.
 struct Place {
     connections: Arc<LocalConnections>,
     number: u64,
@@ -343,7 +344,7 @@ mod tests {
         stream.write_all(&[0; 64]).await.unwrap();
         let error = stream.write_u8(0).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        assert!(handle.is_cut(), "its reader hears of it");
+        assert!(handle.is_cut(), "the reader is notified");
     }
 
     #[test]

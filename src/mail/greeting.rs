@@ -1,13 +1,14 @@
-//! How a relay is greeted: with a full host name (RFC 5321, section 2.3.5), since many send away whoever comes with an
-//! address, or with a name without a domain, as machines in containers have.
+//! Chooses the EHLO name. It should be a fully qualified host name (RFC 5321, section 2.3.5), because many relays
+//! reject IP addresses and the unqualified names that containers have.
 
 use crate::addresses::mail::{domain_of, is_host_name};
 use crate::config::MailSettings;
 
-/// Where the system says how this machine is called.
+/// File from which the host name is read.
 const OWN_NAME: &str = "/proc/sys/kernel/hostname";
 
-/// `SMTP_HELO_NAME`, else this machine's name, else, if that has no domain, the one that mails come from.
+/// Returns `SMTP_HELO_NAME` if set, otherwise this host's name, or the sender's domain if that name is not fully
+/// qualified.
 pub(super) fn name(settings: &MailSettings) -> String {
     let own = || std::fs::read_to_string(OWN_NAME).ok();
     let domain = || Some(domain_of(&settings.from).to_owned());

@@ -1,18 +1,18 @@
-//! The mail that brings a verification code (contract 9): subject, plain text and HTML.
+//! Content of the verification code email (contract 9): subject, plain text and HTML.
 
 use serverv2_machine::Purpose;
 
-/// What the mail says.
+/// Content of an email.
 pub(super) struct Letter {
-    /// The subject.
+    /// Subject line.
     pub(super) subject: String,
-    /// For readers without HTML.
+    /// Plain text body.
     pub(super) text: String,
-    /// The same for all others.
+    /// HTML body.
     pub(super) html: String,
 }
 
-/// The letter with this code; `player_name` is for the greeting, if it is known.
+/// Builds the email for a code. `player_name` is used in the salutation, if known.
 pub(super) fn letter(code: &str, purpose: Purpose, player_name: Option<&str>) -> Letter {
     let purpose_text = purpose_text(purpose);
     let subject = format!("{purpose_text}验证码 - 阿卡迪亚永恒");
@@ -43,7 +43,7 @@ fn purpose_text(purpose: Purpose) -> &'static str {
     }
 }
 
-/// Players choose their names: what means something in HTML must not.
+/// Escapes text for HTML. Player names are untrusted input.
 fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {

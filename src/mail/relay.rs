@@ -1,13 +1,13 @@
-//! One mail to an SMTP relay, over a connection of its own: a mail that a player waits for is rare, and a kept connection
-//! would be one more thing to break.
+//! Sends an email to an SMTP relay, over a new connection each time. Emails are rare, and a persistent connection would
+//! be one more thing that can fail.
 //!
-//! Whose certificate counts:
+//! Accepted relay certificates:
 //!
-//! | relay | certificate |
+//! | Relay | Certificate |
 //! |---|---|
-//! | any, with `SMTP_CA_FILE` | of one of these authorities, or itself in that file; or of one that browsers trust |
-//! | on another machine | of one that browsers trust |
-//! | on this machine | any: nobody sits between |
+//! | any, with `SMTP_CA_FILE` | in that file, or signed by a CA in that file or by a public CA |
+//! | on another host | signed by a public CA |
+//! | on localhost | any, because the traffic cannot be intercepted |
 
 use std::io;
 use std::path::Path;
@@ -33,25 +33,26 @@ use crate::certificates::verifier::{Check, Verifier};
 use crate::config::MailSettings;
 use crate::text;
 
-/// Port of relays that speak TLS from the first byte.
+/// Port for implicit TLS.
 const TLS_PORT: u16 = 465;
-/// Longest time for one of several addresses of a relay to take a connection: the next one is tried after that. The system
-/// asks a second time after a second.
+/// Connect timeout for one of the relay's IP addresses, after which the next is tried. It allows for the kernel's SYN
+/// retransmission after one second.
 const ADDRESS_PATIENCE: Duration = Duration::from_secs(3);
-/// How long a relay may take to say goodbye. Nobody waits for it.
+/// Timeout for `QUIT`, which runs in the background.
 const GOODBYE: Duration = Duration::from_secs(2);
-/// All that a relay may say about one mail, with its certificates. Beyond it the connection has ended.
+/// Maximum bytes read from the relay for one email, including its certificates. Beyond that, the connection is treated
+/// as closed.
 const HEARD_BYTES_MAX: u64 = 256 * 1024;
 /// `Username:` and `Password:` in Base64.
 const LOGIN_QUESTIONS: [&str; 2] = ["VXNlcm5hbWU6", "UGFzc3dvcmQ6"];
-/// The code with which a relay asks them.
+/// Reply code of an authentication challenge.
 const GO_ON: u16 = 334;
 
 type Client = SmtpClient<Stream>;
-/// What a relay says that it can do.
+/// Capabilities from the relay's EHLO response.
 type Offers = EhloResponse<String>;
 
-/// See the module's text.
+/// Client for the configured SMTP relay.
 pub(super) struct Relay {
     host: String,
     port: u16,
@@ -61,36 +62,36 @@ pub(super) struct Relay {
     tls: TlsConnector,
 }
 
-/// A mail in its envelope. Both addresses have passed `is_address`.
+/// An email with its SMTP envelope. Both addresses have passed `is_address`.
 pub(super) struct Envelope {
     pub(super) from: String,
     pub(super) to: String,
     pub(super) message: Vec<u8>,
 }
 
-/// When TLS is spoken.
+/// TLS mode of the connection.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Security {
-    /// From the first byte.
+    /// Implicit TLS, from the first byte.
     Always,
-    /// The relay must offer it.
+    /// STARTTLS, which the relay must offer.
     Required,
-    /// If the relay offers it.
+    /// STARTTLS, if the relay offers it.
     Offered,
 }
 
-/// What a relay was asked when it refused.
+/// Step of the SMTP session at which the relay rejected a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// To listen.
+    /// Connecting and EHLO.
     Greeting,
-    /// To let this server in.
+    /// Authentication.
     Login,
-    /// To take mail from `EMAIL_FROM`.
+    /// `MAIL FROM`, with `EMAIL_FROM`.
     Sender,
-    /// To take mail for this address.
+    /// `RCPT TO`.
     Receiver,
-    /// To take the mail itself.
+    /// `DATA`.
     Message,
 }
 
@@ -114,7 +115,7 @@ impl Relay {
         Ok(Self { host, port, greeting, credentials, security, tls })
     }
 
-    /// Hands over one mail.
+    /// Sends one email.
     pub(super) async fn send(&self, envelope: &Envelope) -> Result<(), MailError> {
         let (mut client, offers) = self.open().await.map_err(failed(Step::Greeting))?;
         let sent = self.talk(&mut client, offers, envelope).await;
@@ -131,7 +132,7 @@ impl Relay {
         if let Some(credentials) = &self.credentials {
             log_in(client, credentials, &mut offers).await.map_err(failed(Step::Login))?;
         }
-        // Headers and text are written in ASCII whatever they say; only the addresses may be otherwise.
+        // Headers and body are always encoded as ASCII. Only the addresses may contain other characters.
         let mut parameters = Parameters::new();
         if !(from.is_ascii() && to.is_ascii()) && offers.has_capability(EXT_SMTP_UTF8) {
             parameters.add(("BODY", "8BITMIME")).add("SMTPUTF8");
@@ -154,7 +155,8 @@ impl Relay {
             (Security::Always, _) | (Security::Offered, false) => Ok((client, offers)),
             (Security::Required, false) => Err(Error::MissingStartTls),
             (Security::Required | Security::Offered, true) => {
-                // The client keeps nothing that came behind an answer, so nothing plain can pass for encrypted.
+                // The client discards any data after a reply, so injected plaintext cannot be mistaken for encrypted
+                // data.
                 client.cmd("STARTTLS\r\n").await?.assert_positive_completion()?;
                 let mut client = self.encrypt(client).await?;
                 let offers = client.ehlo(&self.greeting).await?;
@@ -163,9 +165,9 @@ impl Relay {
         }
     }
 
-    /// To the first of the relay's addresses that answers.
+    /// Connects to the first of the relay's IP addresses that responds.
     async fn connect(&self) -> io::Result<TcpStream> {
-        let mut last = io::Error::other("its name has no address");
+        let mut last = io::Error::other("the host name resolves to no address");
         for address in lookup_host((self.host.as_str(), self.port)).await? {
             match timeout(ADDRESS_PATIENCE, TcpStream::connect(address)).await {
                 Ok(Ok(stream)) => return Ok(stream),
@@ -183,18 +185,19 @@ impl Relay {
     }
 }
 
-/// By PLAIN where that is offered, else by LOGIN.
+/// Authenticates with PLAIN if it is offered, and otherwise with LOGIN.
 async fn log_in(
     client: &mut Client,
     credentials: &Credentials<String>,
     offers: &mut Offers,
 ) -> Result<(), Error> {
-    // The library would begin others, too, that it is built without.
+    // The library would otherwise try mechanisms that it was built without.
     offers.auth_mechanisms &= AUTH_PLAIN | AUTH_LOGIN;
     if offers.auth_mechanisms != AUTH_LOGIN {
         return client.authenticate(credentials, &*offers).await.map(drop);
     }
-    // Relays word their two questions as they like, and the library knows few wordings. Their order is always the same.
+    // Relays word the two challenges differently, and the library only recognises a few variants. Their order is always
+    // the same.
     let mut reply = client.cmd("AUTH LOGIN\r\n").await?;
     for question in LOGIN_QUESTIONS {
         reply.assert_code(GO_ON)?;
@@ -203,7 +206,7 @@ async fn log_in(
     reply.assert_positive_completion()
 }
 
-/// What may be said of a failure at this step: a relay's own words may quote the address.
+/// Converts an SMTP error at this step, dropping the relay's reply text because it may quote the email address.
 fn failed(step: Step) -> impl Fn(Error) -> MailError {
     let unusable = |why: &str| MailError::Relay(why.to_owned());
     move |error| match error {
@@ -215,27 +218,28 @@ fn failed(step: Step) -> impl Fn(Error) -> MailError {
         Error::Io(error) if error.kind() == io::ErrorKind::TimedOut => MailError::TimedOut,
         Error::Io(error) => MailError::Relay(with_advice(&error.to_string())),
         Error::MissingStartTls => {
-            unusable("it offers no STARTTLS, which SMTP_PASS and SMTP_CA_FILE need")
+            unusable("it does not offer STARTTLS, which SMTP_PASS and SMTP_CA_FILE require")
         }
         Error::UnsupportedAuthMechanism => {
-            unusable("it offers neither PLAIN nor LOGIN to log in SMTP_USER")
+            unusable("it offers neither PLAIN nor LOGIN authentication for SMTP_USER")
         }
-        _ => unusable("it broke off, or its answer can't be read"),
+        _ => unusable("it closed the connection or sent an invalid reply"),
     }
 }
 
 fn with_advice(told: &str) -> String {
     let advice = if told.contains("certificate") {
-        ": SMTP_HOST must be a name in its certificate; one that no public authority has signed goes into SMTP_CA_FILE"
+        ": SMTP_HOST must match a name in the relay's certificate; if no public CA signed that certificate, add \
+         it to SMTP_CA_FILE"
     } else if told.contains("corrupt message") {
-        ": it speaks no TLS at this port from the first byte, as SMTP_SECURE=true wants"
+        ": the relay does not use implicit TLS on this port, which SMTP_SECURE=true requires"
     } else {
         ""
     };
     format!("{told}{advice}")
 }
 
-/// Trusts what browsers trust, and these.
+/// Builds a TLS connector that trusts the public CAs and the given certificates.
 fn connector(
     own: Vec<CertificateDer<'static>>,
     check: Check,
@@ -251,7 +255,7 @@ fn connector(
     Ok(Arc::new(config).into())
 }
 
-/// The certificates of a file.
+/// Reads the certificates in a PEM file.
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, MailSetupError> {
     let refused = |why: String| MailSetupError::Authority { path: path.to_owned(), why };
     let pem = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
@@ -259,7 +263,7 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, MailSetupEr
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&pem).collect();
     let all = all.map_err(|error| refused(error.to_string()))?;
     if all.is_empty() {
-        return Err(refused("it has no certificate in PEM format".into()));
+        return Err(refused("it contains no certificate in PEM format".into()));
     }
     Ok(all)
 }

@@ -1,5 +1,5 @@
-//! What becomes of a mail that the relay does not take. What a relay gets of one that it takes is seen by
-//! a real one, in `tests/it`.
+//! Tests for emails that the SMTP relay does not accept. Successful delivery is tested against a real relay in
+//! `tests/it`.
 
 use std::net::SocketAddr;
 
@@ -10,22 +10,22 @@ use tokio::task::JoinHandle;
 use super::*;
 use crate::config::Secret;
 
-/// What a relay does with those who come.
+/// Behaviour of the mock SMTP relay.
 #[derive(Clone, Copy)]
 enum Manner {
-    /// Says nothing.
+    /// Never responds.
     Hang,
-    /// Breaks off after its greeting.
+    /// Closes the connection after its greeting.
     Close,
-    /// Speaks, but no SMTP.
+    /// Sends text that is not SMTP.
     Babble,
-    /// Says this again and again, and never comes to an end.
+    /// Repeats this text forever.
     Endless(&'static str),
-    /// Refuses this command with this line.
+    /// Rejects this command with this reply.
     Refuse(&'static str, &'static str),
-    /// Refuses each receiver the first so many times, for now.
+    /// Temporarily rejects the recipient on this many initial connections.
     Later(usize),
-    /// Offers to log in without TLS, and takes everything.
+    /// Offers authentication without TLS, and accepts everything.
     Take,
 }
 
@@ -60,7 +60,7 @@ async fn relay(manner: Manner) -> (SocketAddr, JoinHandle<()>) {
                                 }
                                 _ if line.starts_with("AUTH PLAIN") => "235 welcome",
                                 _ if line.starts_with("DATA") => "354 go on",
-                                // Lines of the mail itself are not answered.
+                                // Lines of the message itself get no reply.
                                 _ if line == "." || line.starts_with("MAIL") => "250 fine",
                                 _ if line.starts_with("RCPT") || line == "QUIT" => "250 fine",
                                 _ => continue,
@@ -97,16 +97,16 @@ async fn send(mailer: &Mailer, to: &str) -> Result<(), MailError> {
 #[tokio::test]
 async fn each_way_to_fail_has_a_name_and_none_names_the_receiver() {
     for (manner, wanted) in [
-        (Manner::Refuse("RCPT", "550 5.1.1 <ann@x.example>: nobody here"), "refused with 550"),
+        (Manner::Refuse("RCPT", "550 5.1.1 <ann@x.example>: nobody here"), "rejected the recipient with code 550"),
         (
             Manner::Refuse("MAIL", "451 <ann@x.example> later"),
-            "refused with 451 when asked to take mail from",
+            "rejected the sender EMAIL_FROM with code 451",
         ),
-        (Manner::Close, "can't be used"),
-        (Manner::Babble, "its answer can't be read"),
-        (Manner::Endless("220 "), "its answer can't be read"),
-        (Manner::Endless("220-\r\n"), "its answer can't be read"),
-        (Manner::Refuse("DATA", "250 out of turn"), "refused with 250 when asked to take the mail"),
+        (Manner::Close, "cannot use the SMTP relay"),
+        (Manner::Babble, "sent an invalid reply"),
+        (Manner::Endless("220 "), "sent an invalid reply"),
+        (Manner::Endless("220-\r\n"), "sent an invalid reply"),
+        (Manner::Refuse("DATA", "250 out of turn"), "rejected the message with code 250"),
     ] {
         let (address, task) = relay(manner).await;
         let error = send(&mailer(address.port()), "ann@x.example").await.unwrap_err();
@@ -129,7 +129,7 @@ async fn a_relay_that_hangs_costs_its_time_and_no_more() {
     mailer.patience = Duration::from_millis(200);
     let sent = send(&mailer, "ann@x.example").await;
     assert!(matches!(sent, Err(MailError::TimedOut)), "{sent:?}");
-    assert_eq!(mailer.places.available_permits(), SENDING_MAX, "its place is free again");
+    assert_eq!(mailer.places.available_permits(), SENDING_MAX, "the permit is released");
     task.abort();
 }
 
@@ -161,7 +161,7 @@ async fn an_address_that_no_envelope_takes_is_refused_before_anybody_is_asked() 
 
 #[tokio::test]
 async fn a_password_goes_to_no_other_machine_without_tls() {
-    // Leads here, and doesn't say so.
+    // Reaches this host, but is not recognised as localhost.
     const OTHER: &str = "0.0.0.0";
     let (address, task) = relay(Manner::Take).await;
     for (host, wanted) in [("127.0.0.1", true), (OTHER, false)] {
@@ -188,14 +188,14 @@ async fn a_mail_that_is_refused_for_now_is_tried_again_until_a_newer_one_takes_i
         let mut mailer = mailer(address.port());
         mailer.again_after = SOON;
         send(&mailer, "ann@x.example").await.unwrap();
-        assert_eq!(mailer.waiting.lock().len(), 1, "it waits");
-        timeout(PATIENCE, gone(&mailer)).await.unwrap_or_else(|_| panic!("{visits} visits"));
+        assert_eq!(mailer.waiting.lock().len(), 1, "the email awaits a retry");
+        timeout(PATIENCE, gone(&mailer)).await.unwrap_or_else(|_| panic!("{visits} temporary rejections"));
         task.abort();
     }
     let (address, task) = relay(Manner::Later(1)).await;
     let mailer = mailer(address.port());
     send(&mailer, "ann@x.example").await.unwrap();
     send(&mailer, "ann@x.example").await.unwrap();
-    assert!(mailer.waiting.lock().is_empty(), "the second one was taken at once");
+    assert!(mailer.waiting.lock().is_empty(), "the second email was accepted immediately");
     task.abort();
 }

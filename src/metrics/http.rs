@@ -1,8 +1,8 @@
-//! Answered requests: how many and how long, by method, template of the route, and status.
+//! HTTP request counts and durations, by method, route template and status.
 //!
-//! A request for a path that is no route counts as [`NO_ROUTE`], so what clients make up makes no
-//! series. Preflights are answered before they get here, as in the existing server. A polling request of
-//! Socket.IO takes as long as there is nothing to say.
+//! Requests that match no route are counted under [`NO_ROUTE`], so clients cannot create new series. As in the Node
+//! server, CORS preflights are handled earlier and not counted. A Socket.IO polling request lasts until there is
+//! something to send.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,11 +21,11 @@ use tracing::Instrument;
 
 use super::LocalMetrics;
 
-/// The route of what has none.
+/// Route label for requests that match no route.
 const NO_ROUTE: &str = "none";
-/// Where Socket.IO answers, in front of all routes.
+/// Path of Socket.IO, which is handled before routing.
 const SOCKET_IO: &str = "/socket.io/";
-/// Bounds of the durations, seconds (contract 8.6).
+/// Histogram buckets for durations, in seconds (contract 8.6).
 const BUCKETS: [f64; 9] = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 10.0];
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -35,7 +35,7 @@ struct Labels {
     status_code: u16,
 }
 
-/// See the module's text.
+/// HTTP request metrics of this node.
 pub(super) struct LocalRequests {
     count: Family<Labels, Counter>,
     duration: Family<Labels, Histogram, fn() -> Histogram>,
@@ -51,24 +51,24 @@ impl Default for LocalRequests {
 }
 
 impl LocalRequests {
-    /// Puts them onto a page, under the existing server's names and ours.
+    /// Registers the metrics under both the Node server's names and this server's.
     pub(super) fn register(&self, registry: &mut Registry) {
         let (count, duration) = ("http_requests", "http_request_duration_seconds");
-        registry.register(count, "As serverv2_http_requests", self.count.clone());
-        let help = "As serverv2_http_request_duration_seconds";
+        registry.register(count, "Same as serverv2_http_requests", self.count.clone());
+        let help = "Same as serverv2_http_request_duration_seconds";
         registry.register(duration, help, self.duration.clone());
         let ours = registry.sub_registry_with_prefix("serverv2");
-        ours.register(count, "Answered requests", self.count.clone());
-        ours.register(duration, "From a request's head to its answer's", self.duration.clone());
+        ours.register(count, "Completed HTTP requests", self.count.clone());
+        ours.register(duration, "Time from receiving the request headers to sending the response headers", self.duration.clone());
     }
 
-    /// How many were answered with a 5xx.
+    /// Returns the number of 5xx responses.
     pub(super) fn failed(&self) -> u64 {
         self.failed.load(Ordering::Relaxed)
     }
 }
 
-/// Counts what passes.
+/// Middleware that records the metrics of each request.
 pub(crate) async fn measure(
     State(metrics): State<Arc<LocalMetrics>>,
     request: Request,
@@ -82,7 +82,7 @@ pub(crate) async fn measure(
         None => NO_ROUTE,
     };
     let route = route.to_owned();
-    // Lines in there tell which proposals a request came to.
+    // Log lines in this span link a request to its proposals.
     let span = tracing::debug_span!("http", http.method = method, http.route = route);
     let response = next.run(request).instrument(span).await;
     let status = response.status();
@@ -96,7 +96,7 @@ pub(crate) async fn measure(
     response
 }
 
-/// Clients may make up methods, too.
+/// Returns the label for a method. Unknown methods share one label, because clients can send arbitrary ones.
 fn method(method: &Method) -> &'static str {
     const KNOWN: [(&Method, &str); 7] = [
         (&Method::GET, "GET"),

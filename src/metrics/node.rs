@@ -1,4 +1,4 @@
-//! A started node: consensus, what the replica counts, sockets and battles.
+//! Metrics of a running node: Raft, cluster state, sockets and battles.
 
 use std::fmt;
 
@@ -12,12 +12,12 @@ use crate::health::{Stats, backups};
 use crate::redis::Redis;
 use crate::redis::mirror::Reading;
 
-/// The numbers of one page.
+/// Node values for one scrape.
 #[derive(Debug)]
 pub(super) struct NodeSample {
     status: Status,
     figures: Figures,
-    /// Counted at intervals: the one thing that walks collections.
+    /// Computed periodically, because these are the only values that require iterating over collections.
     stats: Stats,
     gateway: GatewaySample,
     replicas: usize,
@@ -33,7 +33,7 @@ pub(super) struct NodeSample {
     redis: Option<RedisSample>,
     mirror: Option<(bool, Reading)>,
     redis_answers: Vec<(&'static str, HistogramCounts)>,
-    /// Requests that were answered with a 5xx.
+    /// Number of 5xx responses.
     failed_requests: u64,
 }
 
@@ -73,7 +73,7 @@ struct GatewaySample {
 }
 
 impl NodeSample {
-    /// Asks the parts.
+    /// Collects the values from the components.
     pub(super) fn take(of: &Parts<'_>, failed_requests: u64) -> Self {
         let (connections, gateway) = (of.connections, of.gateway);
         Self {
@@ -117,7 +117,7 @@ impl NodeSample {
         }
     }
 
-    /// Writes them under our names and under those of the existing server.
+    /// Writes the metrics under both this server's names and the Node server's.
     pub(super) fn write(&self, page: &mut Page<'_>) -> fmt::Result {
         self.consensus(page)?;
         self.cluster(page)?;

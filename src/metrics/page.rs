@@ -1,4 +1,4 @@
-//! How a number gets onto a page: names, labels and kinds, by way of the library's encoder.
+//! Helpers for writing metrics with the library's encoder.
 
 use std::fmt;
 
@@ -8,19 +8,19 @@ use prometheus_client::encoding::{
 use prometheus_client::metrics::MetricType;
 use serverv2_raft::HistogramCounts;
 
-/// A metric's name, without the `_total` that counters get, and what it means.
+/// A metric's name, without the `_total` suffix of counters, and its help text.
 pub(super) type Name = (&'static str, &'static str);
 
-/// A page that is being written.
+/// Writer for a metrics page.
 pub(super) struct Page<'a>(DescriptorEncoder<'a>);
 
 impl<'a> Page<'a> {
-    /// An empty one.
+    /// Wraps an encoder.
     pub(super) fn new(encoder: DescriptorEncoder<'a>) -> Self {
         Self(encoder)
     }
 
-    /// A constant that is said in labels; `_info` is added to its name.
+    /// Writes an info metric. `_info` is appended to its name.
     pub(super) fn info(
         &mut self,
         name: Name,
@@ -29,12 +29,12 @@ impl<'a> Page<'a> {
         self.begin(name, MetricType::Info)?.encode_info(&labels)
     }
 
-    /// Something that goes up and down.
+    /// Writes a gauge.
     pub(super) fn gauge(&mut self, name: Name, value: impl EncodeGaugeValue + Copy) -> fmt::Result {
         self.begin(name, MetricType::Gauge)?.encode_gauge(&value)
     }
 
-    /// The same for each value of a label.
+    /// Writes a gauge for each value of a label.
     pub(super) fn gauges<V: EncodeGaugeValue>(
         &mut self,
         name: Name,
@@ -48,7 +48,7 @@ impl<'a> Page<'a> {
         Ok(())
     }
 
-    /// Something that only grows; `_total` is added to its name.
+    /// Writes a counter. `_total` is appended to its name.
     pub(super) fn counter(
         &mut self,
         name: Name,
@@ -57,7 +57,7 @@ impl<'a> Page<'a> {
         self.begin(name, MetricType::Counter)?.encode_counter::<NoLabelSet, _, f64>(&value, None)
     }
 
-    /// The same for each value of a label.
+    /// Writes a counter for each value of a label.
     pub(super) fn counters(
         &mut self,
         name: Name,
@@ -68,7 +68,7 @@ impl<'a> Page<'a> {
         self.counters_by(name, values)
     }
 
-    /// The same for several labels.
+    /// Writes a counter for each combination of labels.
     pub(super) fn counters_by<const N: usize>(
         &mut self,
         name: Name,
@@ -82,12 +82,12 @@ impl<'a> Page<'a> {
         Ok(())
     }
 
-    /// Durations that were counted in microseconds, in seconds.
+    /// Writes a histogram of durations, converting microseconds to seconds.
     pub(super) fn durations(&mut self, name: Name, read: &HistogramCounts) -> fmt::Result {
         self.histogram(name, read, 1_000_000.0)
     }
 
-    /// The same for each value of a label; those without any are left out.
+    /// Writes a duration histogram for each value of a label. Empty ones are omitted.
     pub(super) fn durations_by(
         &mut self,
         name: Name,
@@ -107,7 +107,7 @@ impl<'a> Page<'a> {
         Ok(())
     }
 
-    /// Sizes, in bytes.
+    /// Writes a histogram of sizes, in bytes.
     pub(super) fn sizes(&mut self, name: Name, read: &HistogramCounts) -> fmt::Result {
         self.histogram(name, read, 1.0)
     }
@@ -127,7 +127,7 @@ impl<'a> Page<'a> {
     }
 }
 
-/// Upper bounds with how many values each bucket alone holds, and how many there are.
+/// Returns each bucket's upper bound and non-cumulative count, and the total count.
 fn buckets_of(read: &HistogramCounts, unit: f64) -> (Vec<(f64, u64)>, u64) {
     let bounds = read.buckets.iter().map(|(bound, count)| (*bound as f64 / unit, *count));
     let buckets: Vec<_> = bounds.chain([(f64::INFINITY, read.above)]).collect();

@@ -1,4 +1,4 @@
-//! This process as the kernel sees it. What the kernel does not tell is left out, not guessed.
+//! Process metrics from the kernel. Values that the kernel does not provide are omitted.
 
 use std::fmt;
 use std::fs;
@@ -13,11 +13,11 @@ use crate::system::cpu;
 use crate::system::cpu::Cpu;
 use crate::system::output;
 
-/// Resident memory, bytes.
+/// Resident memory, in bytes.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Memory {
     all: u64,
-    /// What belongs to no file: heap and stacks.
+    /// Memory not backed by a file: heap and stacks.
     anonymous: u64,
 }
 
@@ -32,7 +32,7 @@ impl Memory {
     }
 }
 
-/// The numbers of one page.
+/// Process values for one scrape.
 #[derive(Debug)]
 pub(super) struct ProcessSample {
     started: f64,
@@ -44,7 +44,7 @@ pub(super) struct ProcessSample {
 }
 
 impl ProcessSample {
-    /// Asks the kernel.
+    /// Reads the values from the kernel.
     pub(super) fn take(readiness: &LocalReadiness, last: &mut Cpu) -> Self {
         let cpu = cpu::used();
         let started = readiness.started().duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -58,7 +58,7 @@ impl ProcessSample {
         }
     }
 
-    /// Writes them under their usual names and under those of the existing server.
+    /// Writes the metrics under both their standard names and the Node server's.
     pub(super) fn write(&self, page: &mut Page<'_>) -> fmt::Result {
         page.gauge(names::STARTED, self.started)?;
         page.gauge(contract::STARTED, self.started)?;
@@ -86,11 +86,12 @@ impl ProcessSample {
     }
 }
 
-/// The kernel tells their number as the size of their folder; older ones (before 6.2) say 0 there.
+/// Counts open file descriptors. Linux reports the count as the size of their directory, except before 6.2, where the
+/// size is 0.
 fn open_files() -> Option<u64> {
     const FOLDER: &str = "/proc/self/fd";
     match fs::metadata(FOLDER).ok()?.len() {
-        // One of them is the look itself.
+        // Exclude the descriptor used to read the directory.
         0 => u64::try_from(fs::read_dir(FOLDER).ok()?.count().saturating_sub(1)).ok(),
         open => Some(open),
     }

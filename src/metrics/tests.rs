@@ -1,5 +1,5 @@
-//! docs/monitoring.md: what a node says to Prometheus, for people. That alerts ask for nothing else is shown by
-//! tests/js/watch.test.mjs.
+//! Checks the metric tables in docs/monitoring.md against the metrics that a node exports. tests/js/watch.test.mjs
+//! checks that the alerts use no others.
 
 use std::net::TcpListener;
 
@@ -12,7 +12,7 @@ use crate::pages::{self, cell, code};
 use crate::server::run::service;
 use crate::server::testing::Node;
 
-/// Labels whose values are no list of ours, and those that are told once for all metrics.
+/// Labels whose values are not listed in the tables, and labels that are documented once for all metrics.
 const OPEN: [&str; 4] = ["version", "method", "route", "status_code"];
 const UNTOLD: [&str; 2] = ["instance_id", "le"];
 
@@ -27,7 +27,7 @@ struct Metric {
 #[tokio::test]
 async fn each_metric_is_on_its_page() {
     let metrics = metrics(&everything().await);
-    assert!(metrics.len() > 60, "there are many");
+    assert!(metrics.len() > 60, "the page has all the metrics");
     let table = |of: &dyn Fn(&str) -> bool| {
         let mut rows: Vec<String> = metrics.iter().filter(|it| of(&it.name)).map(row).collect();
         rows.sort();
@@ -43,9 +43,9 @@ async fn each_metric_is_on_its_page() {
     pages::check("monitoring.md", &parts);
 }
 
-/// The page of a node that has answered a request, with a Redis and a database.
+/// Returns the metrics page of a node that has Redis and a database, and has served a request.
 async fn everything() -> String {
-    // Nobody answers there: that there is one is enough.
+    // The listener never responds. Redis only needs to be configured.
     let redis = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("redis://{}", redis.local_addr().unwrap());
     let node = Node::start(&[("REDIS_URL", &url)]).await;
@@ -60,7 +60,7 @@ async fn everything() -> String {
     String::from_utf8(written(&registry).unwrap().to_vec()).unwrap()
 }
 
-/// A page taken apart.
+/// Parses a metrics page.
 fn metrics(page: &str) -> Vec<Metric> {
     let mut all: Vec<Metric> = Vec::new();
     for line in page.lines() {
@@ -68,7 +68,7 @@ fn metrics(page: &str) -> Vec<Metric> {
             all.push(Metric { name: name.to_owned(), help: help.to_owned(), ..Metric::default() });
             continue;
         }
-        let metric = all.last_mut().expect("a page begins with a help text");
+        let metric = all.last_mut().expect("a page starts with a HELP line");
         if line.starts_with("# TYPE ") {
             metric.kind = line.rsplit(' ').next().unwrap_or_default().to_owned();
         } else if let Some((labels, _)) =

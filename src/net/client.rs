@@ -1,10 +1,10 @@
-//! Which client it is: its address, also where proxies stand in between.
+//! Determines a client's IP address, including behind proxies.
 //!
-//! Each proxy appends whom it talks to, so a list is read from its end, as far as trusted proxies wrote it. What
-//! stands before that is the client's own invention. Nearly all proxies and balancers write
-//! `X-Forwarded-For`, some only `Forwarded` (RFC 7239) or `X-Real-IP`, and pass on what the client says in the other
-//! two. Which of them a proxy writes isn't known. So all that are there have to agree: a client that invents one gets
-//! its proxy's address, and with it a rate limit that it shares with others of its kind.
+//! Each proxy appends the address of its peer, so a list is read from the end for as long as trusted proxies wrote it.
+//! The client may have forged anything before that. Most proxies and load balancers write `X-Forwarded-For`. Some only
+//! write `Forwarded` (RFC 7239) or `X-Real-IP`, and pass the other two through from the client. The server does not
+//! know which one a proxy writes, so all that are present must agree. A client that forges one is given the proxy's
+//! address, and shares that rate limit with other such clients.
 
 use std::net::{IpAddr, Ipv6Addr};
 
@@ -18,7 +18,7 @@ const FORWARDED_FOR: &str = "x-forwarded-for";
 const FORWARDED: &str = "forwarded";
 const REAL_IP: &str = "x-real-ip";
 
-/// The client's address; `None` if the request came over no connection (in tests).
+/// Returns the client's IP address, or `None` if the request has no connection (in tests).
 pub(crate) fn address(parts: &Parts, trusted: &[Network]) -> Option<IpAddr> {
     let peer = Connection::of(parts)?.address();
     Some(behind(peer, &parts.headers, trusted))
@@ -34,7 +34,7 @@ fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> IpAddr {
     let real = all(headers, REAL_IP);
     let lists =
         [usual.split(',').collect(), standard.iter().map(String::as_str).collect(), vec![&*real]];
-    // The last proxy that is trusted, or whom it talked to.
+    // For each list, find the first untrusted address from the end, or else the outermost trusted proxy.
     let said = lists.map(|list: Vec<&str>| {
         let mut client = peer;
         for hop in list.iter().rev().filter(|hop| !hop.trim().is_empty()) {
@@ -49,24 +49,25 @@ fn behind(peer: IpAddr, headers: &HeaderMap, trusted: &[Network]) -> IpAddr {
     match strangers.next() {
         Some(client) if strangers.all(|other| other == client) => client,
         Some(_) => peer,
-        // Nobody but proxies: one of them asks for itself.
+        // All addresses are trusted proxies, so one of them is the client.
         None => said.into_iter().find(|address| *address != peer).unwrap_or(peer),
     }
 }
 
-/// All lines of a header as one list.
+/// Joins all values of a header into one list.
 fn all(headers: &HeaderMap, name: &str) -> String {
     let lines = headers.get_all(name).iter().map(|line| line.to_str().unwrap_or("unknown"));
     lines.collect::<Vec<_>>().join(",")
 }
 
-/// What is one client for a limit: who has an IPv6 address has all those that begin with the same four groups.
+/// Returns the /64 prefix of an IPv6 address. Limits treat it as one client, because a client usually controls the
+/// whole prefix.
 pub(crate) fn network(address: Ipv6Addr) -> [u16; 4] {
     let [a, b, c, d, ..] = address.segments();
     [a, b, c, d]
 }
 
-/// The same as an address.
+/// Returns the IP address by which limits identify a client: the address itself for IPv4, and its /64 prefix for IPv6.
 pub(crate) fn place(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(_) => address,
@@ -77,7 +78,8 @@ pub(crate) fn place(address: IpAddr) -> IpAddr {
     }
 }
 
-/// An address as proxies write it: `192.0.2.1`, `192.0.2.1:4711`, `2001:db8::1`, `[2001:db8::1]:4711`, `fe80::1%eth0`.
+/// Parses an address in the forms that proxies write: `192.0.2.1`, `192.0.2.1:4711`, `2001:db8::1`,
+/// `[2001:db8::1]:4711`, `fe80::1%eth0`.
 fn hop_address(hop: &str) -> Option<IpAddr> {
     let hop = hop.trim().trim_matches('"');
     let host = match (hop.strip_prefix('['), hop.split_once(':')) {
@@ -89,8 +91,8 @@ fn hop_address(hop: &str) -> Option<IpAddr> {
     host.parse::<IpAddr>().ok().map(|address| address.to_canonical())
 }
 
-/// Whom each element of `Forwarded` is for, `unknown` where it doesn't say. `None`: a quote stays open, so that what
-/// the last proxy wrote can't be told from what others did.
+/// Returns the `for` value of each `Forwarded` element, or `unknown` if it has none. Returns `None` for an unterminated
+/// quote, which makes the last proxy's element indistinguishable from the others.
 fn forwarded(list: &str) -> Option<Vec<String>> {
     let (mut elements, mut quoted, mut escaped) = (vec![vec![String::new()]], false, false);
     for c in list.chars() {
@@ -135,19 +137,19 @@ mod tests {
     #[test]
     fn only_what_trusted_proxies_wrote_counts() {
         for (peer, lists, address) in [
-            // Nobody in between, or nobody who is trusted.
+            // No proxy, or an untrusted one.
             ("198.51.100.7", &[][..], "198.51.100.7"),
             ("198.51.100.7", &["203.0.113.9"], "198.51.100.7"),
             ("10.0.0.1", &[], "10.0.0.1"),
             ("10.0.0.1", &["203.0.113.9"], "203.0.113.9"),
-            // The client wrote the first itself.
+            // The client forged the first entry.
             ("10.0.0.1", &["192.0.2.55, 203.0.113.9"], "203.0.113.9"),
             ("10.0.0.1", &["192.0.2.55", "203.0.113.9"], "203.0.113.9"),
             // Several proxies.
             ("10.0.0.1", &["203.0.113.9, 10.9.9.9,192.0.2.1"], "203.0.113.9"),
             ("10.0.0.1", &["203.0.113.9", "10.9.9.9"], "203.0.113.9"),
             ("10.0.0.1", &["10.2.2.2"], "10.2.2.2"),
-            // Nonsense ends the list.
+            // An invalid entry ends the list.
             ("10.0.0.1", &["203.0.113.9, unknown"], "10.0.0.1"),
             ("10.0.0.1", &["203.0.113.9, unknown, 10.3.3.3"], "10.3.3.3"),
             ("10.0.0.1", &["203.0.113.9, ,"], "203.0.113.9"),
@@ -162,13 +164,13 @@ mod tests {
     #[test]
     fn an_address_is_read_as_each_proxy_writes_it() {
         for (name, line, address) in [
-            // Azure's gateway, and Amazon's balancer if it is told to keep ports.
+            // Azure's gateway, and Amazon's load balancer when it is configured to preserve ports.
             (FORWARDED_FOR, "203.0.113.9:54321", "203.0.113.9"),
             (FORWARDED_FOR, "[2001:db8::9]:54321", "2001:db8::9"),
             (FORWARDED_FOR, "[2001:db8::9]", "2001:db8::9"),
             (FORWARDED_FOR, "[::ffff:203.0.113.9]:1", "203.0.113.9"),
             (FORWARDED_FOR, "fe80::9%eth0", "fe80::9"),
-            // Google's balancer appends its own address, too.
+            // Google's load balancer also appends its own address.
             (FORWARDED_FOR, "203.0.113.9,192.0.2.1", "203.0.113.9"),
             // nginx.
             (REAL_IP, "203.0.113.9", "203.0.113.9"),
@@ -180,7 +182,7 @@ mod tests {
             (FORWARDED, "for=203.0.113.9;by=\"a,;\\\" \", for=10.5.5.5", "203.0.113.9"),
             (FORWARDED, "for=192.0.2.43, for=_hidden", "10.0.0.1"),
             (FORWARDED, "for=192.0.2.43, proto=https", "10.0.0.1"),
-            // The client opened a quote that was to swallow what the proxy appends.
+            // The client opened a quote to swallow what the proxy appends.
             (FORWARDED, "for=192.0.2.43;by=\"x, for=203.0.113.9", "10.0.0.1"),
         ] {
             assert_eq!(client("10.0.0.1", &[(name, line)]), address, "{name}: {line}");
@@ -203,8 +205,8 @@ mod tests {
                 assert_eq!(client("10.0.0.1", &[*own, *invented]), "10.0.0.1", "{at} {other}");
             }
         }
-        assert_eq!(client("10.0.0.1", &own), "203.0.113.9", "all say the same");
-        // The inner of two proxies names the outer one.
+        assert_eq!(client("10.0.0.1", &own), "203.0.113.9", "all headers agree");
+        // The inner of two proxies reports the outer one.
         let two = [(FORWARDED_FOR, "203.0.113.9, 10.7.7.7"), (REAL_IP, "10.7.7.7")];
         assert_eq!(client("10.0.0.1", &two), "203.0.113.9");
     }
