@@ -1,14 +1,16 @@
-//! Abuse beside play: what 200 battles notice of 2,000 hostile sockets, and how soon a ban cuts amid them.
+//! Abuse benchmark: the effect of 2,000 abusive sockets on 200 battles, and how quickly a ban disconnects a player
+//! under that load.
 //!
-//! Run with `make abuse`, or `make abuse ABUSE="500 50 20"` for so many hostile sockets, battles and seconds. The battles are fought
-//! three times, each on three new nodes: alone; beside the hostile sockets, with the usual settings, which let all of them in;
-//! and beside them with a limit for each address. All clients share the machine with the nodes.
+//! Run it with `make abuse`, or with `make abuse ABUSE="500 50 20"` to set the number of abusive sockets, battles and
+//! seconds. The battles are played three times, each on three new nodes: without abuse, with abuse under the default
+//! settings (which admit all the sockets), and with abuse under a per-address limit. The clients share the host with
+//! the nodes.
 //!
-//! Times are printed, and as ratios to the quiet run. What must hold on any machine is checked, and ends the program with exit
-//! code 1 if it doesn't: there was no election, no honest player was cut or refused, no battle ended otherwise than by playing,
-//! and no node took more than its share of memory.
+//! Latencies are printed, together with their ratio to the baseline run. The program exits with code 1 if a
+//! hardware-independent condition fails: there must be no election, no legitimate player disconnected or rejected, no
+//! battle ended other than by play, and no node above its memory limit.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
@@ -34,11 +36,11 @@ use harness::{DEADLINE, Dial, Http, Server};
 use hostile::{Enemy, Siege};
 
 const DIALS: usize = 32;
-/// What a node may have at any time.
+/// Memory limit for a node at any time.
 const MEMORY_MIB_MAX: u64 = 400;
-/// Hostile sockets come from so many addresses; honest players share theirs in tens.
+/// Number of IP addresses that the abusive sockets use. Legitimate players share an address in groups of ten.
 const HOSTILE_ADDRESSES: usize = 11;
-/// Players who are banned at the end, each with a socket on every node.
+/// Number of players banned at the end, each with a socket on every node.
 const BANS: usize = 10;
 
 #[derive(Clone, Copy)]
@@ -48,9 +50,9 @@ struct Size {
     seconds: usize,
 }
 
-/// What came of one run.
+/// Results of one run.
 struct Run {
-    /// By event, in ascending order.
+    /// Ack latencies by event, sorted in ascending order.
     acks: BTreeMap<&'static str, Vec<Duration>>,
     broken: Vec<String>,
 }
@@ -62,12 +64,12 @@ async fn main() -> ExitCode {
     let mut number = |default| numbers.next().unwrap_or(default);
     let size = Size { hostile: number(2_000), battles: number(200), seconds: number(60) };
 
-    println!("{} battles for {} s, alone", size.battles, size.seconds);
+    println!("{} battles for {} s, without abuse", size.battles, size.seconds);
     let quiet = run(Size { hostile: 0, ..size }, "0").await;
     let mut is_kept = quiet.tell(&quiet);
     for per_address in ["0", "60"] {
         println!(
-            "\nbeside {} hostile sockets, ADDRESS_EVENTS_PER_SECOND={per_address}",
+            "\nwith {} abusive sockets, ADDRESS_EVENTS_PER_SECOND={per_address}",
             size.hostile
         );
         is_kept &= run(size, per_address).await.tell(&quiet);
@@ -89,7 +91,7 @@ async fn run(Size { hostile, battles, seconds }: Size, per_address: &str) -> Run
     let siege = Siege::begin(enemies.collect());
     let ledger = Arc::<Ledger>::default();
     let mut fights = fight(&trio, battles, &ledger).await;
-    // Times count from when everybody is there.
+    // Start measuring once all clients are connected.
     sleep(hostile::VISIT).await;
     let came = ledger.acks_of("ready");
     ledger.acks.lock().clear();
@@ -106,11 +108,11 @@ async fn run(Size { hostile, battles, seconds }: Size, per_address: &str) -> Run
         (ledger.ended_otherwise_than("all_pet_fainted"), ledger.refusals.lock().clone());
     let promises = [
         (trio.terms().await == terms, "there was an election".to_owned()),
-        (memory <= MEMORY_MIB_MAX, "a node took too much memory".to_owned()),
-        (came >= 2 * battles, format!("only {came} came to play")),
+        (memory <= MEMORY_MIB_MAX, "a node used too much memory".to_owned()),
+        (came >= 2 * battles, format!("only {came} players became ready")),
         (early == 0, format!("battles ended early for {early} players")),
-        (fights.try_join_next().is_none(), "an honest player was cut".to_owned()),
-        (refusals.is_empty(), format!("honest players were refused: {refusals:?}")),
+        (fights.try_join_next().is_none(), "a legitimate player was disconnected".to_owned()),
+        (refusals.is_empty(), format!("legitimate players were rejected: {refusals:?}")),
     ];
     let deeds = siege.end();
     let rate =
@@ -119,11 +121,11 @@ async fn run(Size { hostile, battles, seconds }: Size, per_address: &str) -> Run
         let (knocks, let_in) = (rate(&deeds.knocks), rate(&deeds.let_in));
         let (messages, mb) = (rate(&deeds.messages), rate(&deeds.bytes) / 1e6);
         println!(
-            "  in a second: {knocks:.0} handshakes, {let_in:.0} let in, {messages:.0} messages, {mb:.1} MB"
+            "  per second: {knocks:.0} handshakes, {let_in:.0} accepted, {messages:.0} messages, {mb:.1} MB"
         );
     }
     println!(
-        "  the largest node: {memory} MiB; the slowest of {BANS} bans: {} ms",
+        "  peak node memory: {memory} MiB; slowest of {BANS} bans: {} ms",
         ban.as_millis()
     );
     let broken = promises.into_iter().filter(|(holds, _)| !holds).map(|(_, text)| text);
@@ -131,13 +133,13 @@ async fn run(Size { hostile, battles, seconds }: Size, per_address: &str) -> Run
 }
 
 impl Run {
-    /// Prints it; tells whether all promises were kept.
+    /// Prints the results, and returns whether all checks passed.
     fn tell(&self, quiet: &Self) -> bool {
         println!(
             "  {:24} {:>7} {:>8} {:>8} {:>10}",
             "ack of", "count", "p50 ms", "p99 ms", "p99 ratio"
         );
-        // Of fewer there is no 99th percentile.
+        // The 99th percentile needs at least 100 samples.
         for (name, took) in self.acks.iter().filter(|(_, took)| took.len() >= 100) {
             let Some(alone) = quiet.acks.get(name) else { continue };
             let (p50, p99) = (ms_at(took, 0.5), ms_at(took, 0.99));
@@ -145,14 +147,14 @@ impl Run {
             println!("  {name:24} {:7} {p50:8.1} {p99:8.1} {ratio:10.1}", took.len());
         }
         match self.broken.is_empty() {
-            true => println!("  all promises were kept"),
-            false => println!("  NOT KEPT: {}", self.broken.join("; ")),
+            true => println!("  all checks passed"),
+            false => println!("  FAILED: {}", self.broken.join("; ")),
         }
         self.broken.is_empty()
     }
 }
 
-/// Honest players fight one battle after the other; a task ends only if its player is cut.
+/// Starts legitimate players that play one battle after another. A task only ends if its player is disconnected.
 async fn fight(trio: &Trio, battles: usize, ledger: &Arc<Ledger>) -> JoinSet<()> {
     let manner = Manner { think_ms: (1_500, 5_500), animates: 3, dreams: 0 };
     let mut fights = JoinSet::new();
@@ -164,7 +166,7 @@ async fn fight(trio: &Trio, battles: usize, ledger: &Arc<Ledger>) -> JoinSet<()>
     fights
 }
 
-/// From the start of the command until the last of a player's sockets is closed.
+/// Returns the longest time from starting the ban command until all of the player's sockets are closed.
 async fn slowest_ban(trio: &Trio) -> Duration {
     let mut slowest = Duration::ZERO;
     for (at, id) in guests(trio, BANS).await.iter().enumerate() {
@@ -183,12 +185,12 @@ async fn slowest_ban(trio: &Trio) -> Duration {
     slowest
 }
 
-/// Accounts, made as from many addresses.
+/// Creates guest accounts, from many different IP addresses.
 async fn guests(trio: &Trio, count: usize) -> Vec<String> {
     let make = async |at: usize| {
         let request = Http::post(&trio.nodes[at % 3], "/api/v1/auth/create-guest");
         let answer = request.header("x-forwarded-for", &address(50, at).to_string()).send().await;
-        answer.json()["data"]["playerId"].as_str().expect("a guest is made").to_owned()
+        answer.json()["data"]["playerId"].as_str().expect("a guest is created").to_owned()
     };
     futures::stream::iter((0..count).map(make)).buffered(DIALS).collect().await
 }

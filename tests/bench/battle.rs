@@ -1,6 +1,7 @@
-//! What battles cost: loading a pack, playing a turn with both viewers' deltas as JSON, replaying.
+//! Battle benchmarks: loading a pack, playing a turn with both viewers' JSON deltas, and replaying.
 //!
-//! Run with `cargo bench --bench battle`. It prints and checks nothing; numbers belong to a machine.
+//! Run with `cargo bench --bench battle`. It only prints results and checks nothing, because they depend on the
+//! hardware.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -20,11 +21,11 @@ use serverv2_machine::{BattleSetup, Clocks, LogTime, NanoId, PlayerId, Seat, Set
 
 const LOADS: u32 = 50;
 const BATTLES: u32 = 300;
-/// About what a studio's pack has.
+/// Approximate size of a production pack.
 const LARGE_SPECIES: usize = 150;
 const LARGE_SKILLS: usize = 1_000;
 
-/// What the host does for two sockets: view, delta, JSON.
+/// Sink that does the battle host's work for two sockets: view, delta and JSON.
 #[derive(Default)]
 struct TwoSockets {
     last: [Option<BattleView>; 2],
@@ -45,7 +46,7 @@ impl Sink for TwoSockets {
     }
 }
 
-/// Nobody listens: what a rebuild costs until it has caught up.
+/// Sink that discards messages, as during a replay until it has caught up.
 struct Nobody;
 
 impl Sink for Nobody {
@@ -79,7 +80,7 @@ fn setup(engine: &BuiltinEngine, pack: &Pack, number: u32) -> BattleSetup {
     BattleSetup { pack, seed, players, clocks, at, wall }
 }
 
-/// Plays to the end, taking one thing after another of what is available; gives the turns.
+/// Plays a battle to its end, cycling through the available choices. Returns the numbers of turns and inputs.
 fn play(battle: &mut dyn Battle, number: u32, sink: &mut dyn Sink) -> (u32, u32) {
     let call = |input| Call { now: LogTime(0), wall: WallTime(0), input };
     let mut progress = battle.start(call(1), sink);
@@ -87,7 +88,7 @@ fn play(battle: &mut dyn Battle, number: u32, sink: &mut dyn Sink) -> (u32, u32)
     while progress.result.is_none() {
         let seat = progress.pending[0];
         let available = battle.available(seat);
-        // All but surrender, which is last.
+        // Exclude surrender, which is the last choice.
         let choice = (number + input) as usize % (available.len() - 1);
         input += 1;
         (_, progress) = battle.submit(seat, &available[choice], call(input), sink);
@@ -95,7 +96,7 @@ fn play(battle: &mut dyn Battle, number: u32, sink: &mut dyn Sink) -> (u32, u32)
     (battle.look(Viewer::Observer).into_pets().expect("built-in rules").current_turn, input)
 }
 
-/// Writes a pack of the size of a studio's, with merge keys.
+/// Writes a production-sized pack that uses YAML merge keys.
 fn write_large_pack(folder: &Path) -> std::io::Result<()> {
     let manifest = r#"{"id": "large", "version": "1", "data": {"species": ["species.yaml"],
         "skills": ["skills.yaml"]}}"#;
@@ -148,7 +149,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let started = Instant::now();
     let large = Pack::from_folder(folder.path())?;
     assert_eq!(large.all_skills().count(), LARGE_SKILLS);
-    _ = writeln!(report, "load a pack of a studio's size   {:?}", started.elapsed());
+    _ = writeln!(report, "load a production-sized pack     {:?}", started.elapsed());
 
     let pack = Arc::new(Pack::starter());
     let engine = BuiltinEngine::new(pack.clone());
@@ -176,7 +177,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let battles: Vec<_> = setups.iter().map(|setup| engine.init(setup)).collect();
     let started = Instant::now();
     for (number, battle) in (0..).zip(battles) {
-        play(&mut *battle.expect("as before"), number, &mut Nobody);
+        play(&mut *battle.expect("sample teams fit the pack"), number, &mut Nobody);
     }
     let elapsed = started.elapsed();
     _ = writeln!(report, "turn while catching up           {:?}", elapsed / turns);

@@ -1,17 +1,20 @@
-//! Our nodes beside what a studio would write itself: three processes of each, one load, the same machine, one run.
+//! Compares this server with a typical hand-written Node.js server: three processes of each, under the same load, on
+//! the same host, in one run.
 //!
-//! Run with `make bench`, or `cargo bench --bench compare -- ours lock choices` for some of the sides and loads. The sides
-//! are `ours`, and Node with Socket.IO, its Redis adapter and a queue in Redis behind a `lock` or in a `lua` script
-//! (`tests/js/plain.mjs`); the loads `matches` and `choices`. It prints a table of ratios, and writes `compare.json` and `compare.html` into `target/bench`.
+//! Run it with `make bench`, or select servers and loads with `cargo bench --bench compare -- ours lock choices`. The
+//! servers are `ours`, and Node.js with Socket.IO, its Redis adapter and a Redis queue guarded by a `lock` or a `lua`
+//! script (`tests/js/plain.mjs`). The loads are `matches` and `choices`. It prints a table of ratios, and writes
+//! `compare.json` and `compare.html` to `target/bench`.
 //!
-//! Figures belong to a machine; a ratio of two of them in one run says more. Ours does more for them: a durable log on
-//! three disks and whole battles, where the others pass messages on.
+//! Absolute results depend on the hardware, so the ratios within one run are more meaningful. This server does more
+//! work per request: it keeps a durable log on three disks and runs whole battles, whereas the others only relay
+//! messages.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
-// And what benches share.
+// Code shared by the benchmarks.
 #[path = "parts/mod.rs"]
 mod parts;
 
@@ -37,7 +40,7 @@ const LOADS: [&str; 2] = ["matches", "choices"];
 async fn main() {
     harness::raise_open_files();
     let asked: Vec<String> = std::env::args().skip(1).filter(|it| !it.starts_with('-')).collect();
-    // Of each kind all, if none is named.
+    // If no server or no load is named, run all of them.
     let is_asked = |name: &str, kind: &[&str]| {
         let none = !asked.iter().any(|asked| kind.contains(&asked.as_str()));
         none || asked.iter().any(|asked| asked == name)
@@ -46,7 +49,7 @@ async fn main() {
     for name in sides::NAMES.into_iter().filter(|name| is_asked(name, &sides::NAMES)) {
         for load in LOADS.into_iter().filter(|load| is_asked(load, &LOADS)) {
             eprintln!("{name}: {load}");
-            // Anew each time: the players of the matches are still in their rooms.
+            // Start new servers for each load, because the matched players are still in their rooms.
             let side = Side::start(name).await;
             let values = if load == LOADS[0] {
                 loads::matches(&side).await
@@ -61,6 +64,6 @@ async fn main() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("../bench");
     match page::write(&folder, &table) {
         Ok(path) => println!("\n{}", path.display()),
-        Err(error) => eprintln!("the page can't be written: {error}"),
+        Err(error) => eprintln!("cannot write the page: {error}"),
     }
 }

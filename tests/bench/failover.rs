@@ -1,14 +1,14 @@
-//! How long nobody is served when a node dies by `kill -9`, or hands over because it is asked to stop: three real
-//! processes with battles going on, guests being renamed through all of them.
+//! Failover benchmark: the length of the outage when a node is killed with `kill -9`, or transfers leadership on
+//! shutdown. It uses three real processes with battles in progress, while guests are renamed through all nodes.
 //!
-//! Run with `cargo bench --bench failover`, or `… -- 200 200 leader` for so many battles, so many kills and one kind
-//! of the three. It prints and checks nothing; numbers belong to a machine.
+//! Run it with `cargo bench --bench failover`. Append `-- 200 200 leader` to set the numbers of battles and kills, and
+//! to select one of the three cases. It only prints results and checks nothing, because they depend on the hardware.
 //!
-//! The gap of a kill is the time from the signal to the first acknowledgement of a command that was
-//! sent after it, as the client of a node that lives sees it. The gap of a hand-over is the longest time
-//! between two acknowledgements from the signal to the end of the process.
+//! For a kill, the outage is the time from the signal to the first acknowledgement of a command sent after it, as seen
+//! by a client of a surviving node. For a shutdown, it is the longest time between two acknowledgements from the signal
+//! until the process exits.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
@@ -27,19 +27,19 @@ use harness::{Http, Server, eventually, guest};
 
 const BATTLES: usize = 50;
 const KILLS: usize = 40;
-/// Callers of each node, and the pause between two commands of one caller.
+/// Number of callers per node, and the pause between a caller's commands.
 const CALLERS: usize = 16;
 const PAUSE: Duration = Duration::from_millis(10);
-/// The cluster is left alone for so long before each kill.
+/// Time for the cluster to settle before each kill.
 const CALM: Duration = Duration::from_millis(700);
 
-/// What the callers see.
+/// Measurements collected from the callers.
 #[derive(Default)]
 struct Observed {
-    /// Set to the moment of a kill, until the first success of a command sent after it.
+    /// Time of the latest kill, until a command sent after it succeeds.
     waiting: Mutex<Option<Instant>>,
     gap: Mutex<Option<Duration>>,
-    /// The last success, and the longest time between two since this was last looked at.
+    /// Time of the last success, and the longest interval between successes since the last reset.
     rhythm: Mutex<(Option<Instant>, Duration)>,
     succeeded: AtomicU64,
     failed: AtomicU64,
@@ -61,7 +61,7 @@ impl Observed {
     }
 }
 
-/// Renames guests through one node until the node is killed: commands that leave nothing behind.
+/// Renames guests through one node until that node is killed. Renames do not grow the state.
 struct Load(Vec<tokio::task::JoinHandle<()>>);
 
 impl Load {
@@ -93,12 +93,12 @@ impl Drop for Load {
     }
 }
 
-/// The node that is killed.
+/// Selects the node to stop.
 #[derive(Clone, Copy, PartialEq)]
 enum Victim {
     Leader,
     Follower,
-    /// The leader, which is asked to stop.
+    /// The leader, stopped gracefully.
     Stopped,
 }
 
@@ -129,7 +129,7 @@ async fn main() {
             tokio::time::sleep(CALM).await;
             let leader = trio.leader(0).await;
             let dying = if victim == Victim::Follower { (leader + 1) % 3 } else { leader };
-            // Its own callers would only count refused connections.
+            // The victim's own callers would only count refused connections.
             loads[dying].0.drain(..).for_each(|caller| caller.abort());
             roamers.places.set(dying, None);
             let failed_before = observed.failed.load(Ordering::Relaxed);
@@ -160,6 +160,6 @@ async fn main() {
             at(1.0),
         );
     }
-    println!("ends, for one player each: {:?}", roamers.ledger.ends.lock());
-    println!("refusals: {:?}", roamers.ledger.refusals.lock());
+    println!("battle endings, counted per player: {:?}", roamers.ledger.ends.lock());
+    println!("rejections: {:?}", roamers.ledger.refusals.lock());
 }

@@ -1,28 +1,28 @@
-//! What a client of the built-in game has seen of a battle: the whole states that it was given, and the changes since.
+//! A client's view of a battle of the built-in game, built from full states and the deltas since.
 //!
-//! Whoever has a sight learns what each of them has brought to light of other players: a pet, a skill, or what only its
-//! owner may know of them. All of it has a name, so that it can be written down.
+//! For each update, the view reports what it newly reveals about other players: a pet, a skill, or details that only
+//! the owner may see. Each item has a name, so that it can be recorded in the history.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
 
-/// What a state or a message has brought to light.
+/// The items that a state or a message has newly revealed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Glimpse {
-    /// Number of the last message in it.
+    /// Sequence number of the last message that it covers.
     pub(super) sequence: i64,
-    /// What was not seen before, and is not his own.
+    /// Other players' items that this viewer had not seen before.
     pub(super) seen: Vec<String>,
-    /// What is open to everybody from there on, and was not before.
+    /// Items that become public with this update.
     pub(super) open: Vec<String>,
 }
 
-/// See the module's text.
+/// Tracks a client's view of a battle and what has been revealed in it.
 pub(super) struct Sight {
-    /// Whose own pets are no news; nobody's for who only watches.
+    /// The viewer's player id, whose items are not reported. Empty for a spectator.
     own: String,
-    /// `None` after a change that made no sense: only a whole state helps then.
+    /// `None` after an invalid delta, until the next full state.
     state: Option<Value>,
     sequence: Option<i64>,
     seen: BTreeSet<String>,
@@ -30,18 +30,18 @@ pub(super) struct Sight {
 }
 
 impl Sight {
-    /// Of a battle of which nothing is known yet.
+    /// Creates an empty view for the given player.
     pub(super) fn of(own: &str) -> Self {
         let (seen, open) = (BTreeSet::new(), BTreeSet::new());
         Self { own: own.to_owned(), state: Some(json!({})), sequence: None, seen, open }
     }
 
-    /// Takes a whole state, unless a newer one is known.
+    /// Applies a full state, unless a newer one is already known.
     pub(super) fn whole(&mut self, state: &Value) -> Option<Glimpse> {
         if !state["players"].is_array() {
             return None;
         }
-        // Before the first message there is no number.
+        // There is no sequence number before the first message.
         let unstarted = (state["status"] == "Unstarted").then_some(-1);
         let sequence = state["sequenceId"].as_i64().or(unstarted);
         if sequence.is_some() && sequence < self.sequence {
@@ -52,8 +52,8 @@ impl Sight {
         self.look(sequence, BTreeSet::new())
     }
 
-    /// Takes a message. The change in it is known if a later state is: whoever asks is answered before he has looked at all
-    /// that he was told.
+    /// Applies a message. Its delta is skipped if a later state is already known, which happens when a polled state
+    /// overtakes queued events.
     pub(super) fn message(&mut self, message: &Value) -> Option<Glimpse> {
         let sequence = message["sequenceId"].as_i64()?;
         let open = opened_by(message);
@@ -73,7 +73,8 @@ impl Sight {
         self.look(Some(sequence), open)
     }
 
-    /// What is there now and was not at the last look. Without a number nobody could say whether it came too early.
+    /// Returns the items that are new since the last update. Reports nothing without a sequence number, because the
+    /// checks could not tell whether an item came too early.
     fn look(&mut self, sequence: Option<i64>, mut open: BTreeSet<String>) -> Option<Glimpse> {
         let mut seen = BTreeSet::new();
         let players = self.state.as_ref().and_then(|state| state["players"].as_array());
@@ -89,14 +90,14 @@ impl Sight {
     }
 }
 
-/// What was not there before, and is from now on.
+/// Adds `now` to `before`, and returns the items that were new.
 fn news(now: BTreeSet<String>, before: &mut BTreeSet<String>) -> Vec<String> {
     let news = now.difference(before).cloned().collect();
     before.extend(now);
     news
 }
 
-/// What a message opens to everybody, by its own words.
+/// Returns the items that a message's own data makes public.
 fn opened_by(message: &Value) -> BTreeSet<String> {
     let (kind, id) = match message["type"].as_str() {
         Some("SKILL_USE") => ("skill", &message["data"]["skill"]),
@@ -106,7 +107,7 @@ fn opened_by(message: &Value) -> BTreeSet<String> {
     id.as_str().map(|id| format!("{kind} {id}")).into_iter().collect()
 }
 
-/// All that can be seen of a player's side.
+/// Collects all visible items of a player's side.
 fn of_player(player: &Value, seen: &mut BTreeSet<String>) {
     let list = |of: &Value| of.as_array().cloned().unwrap_or_default();
     let mut see = |what: &str, of: &Value| {
@@ -116,7 +117,7 @@ fn of_player(player: &Value, seen: &mut BTreeSet<String>) {
         if of["isUnknown"] == false {
             see(what, of);
         }
-        // Nobody but the owner is ever told these.
+        // Only the owner may ever receive these.
         for secret in ["stats", "modifierState"] {
             if !of[secret].is_null() {
                 see(secret, of);
@@ -130,7 +131,7 @@ fn of_player(player: &Value, seen: &mut BTreeSet<String>) {
     }
 }
 
-/// Applies a change as jsondiffpatch does; `None` if it makes no sense.
+/// Applies a jsondiffpatch delta. Returns `None` if it is invalid.
 fn patch(state: &mut Value, delta: &Value) -> Option<()> {
     match delta {
         Value::Array(change) => match change.as_slice() {
@@ -155,7 +156,8 @@ fn patch(state: &mut Value, delta: &Value) -> Option<()> {
     Some(())
 }
 
-/// What goes, from behind; then what comes, was moved or is another one now, in the order of its new places.
+/// Applies an array delta: first the removals in descending order, then the insertions, moves and changes in order of
+/// their new index.
 fn patch_list(list: &mut Vec<Value>, delta: &Map<String, Value>) -> Option<()> {
     let old = delta
         .iter()
@@ -215,9 +217,9 @@ mod tests {
             "0": {"isUnknown": [true, false]}}}}}}});
         let used = json!({"type": "SKILL_USE", "sequenceId": 5, "data": {"skill": "b1-skill"}, "stateDelta": known});
         assert_eq!(sight.message(&used), glimpse(5, &["skill b1-skill"], &["skill b1-skill"]));
-        assert_eq!(sight.message(&used), None, "it is known");
+        assert_eq!(sight.message(&used), None, "the message was already applied");
         let before = json!({"type": "PET_SWITCH", "sequenceId": 3, "data": {"toPet": "a2"}});
-        assert_eq!(sight.message(&before), glimpse(3, &[], &["pet a2"]), "a later state was known");
+        assert_eq!(sight.message(&before), glimpse(3, &[], &["pet a2"]), "a later state was already known");
         let secret = json!({"players": {"_t": "a", "1": {"team": {"_t": "a", "1": {"stats": [{"atk": 9}]}}}}});
         let told = json!({"type": "INFO", "sequenceId": 6, "data": {}, "stateDelta": secret});
         assert_eq!(sight.message(&told), glimpse(6, &["stats b2"], &[]));

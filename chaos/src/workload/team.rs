@@ -6,29 +6,29 @@ use crate::record::COMPETITIVE;
 
 const TEAMS: &str = include_str!("../../../tests/teams.json");
 
-/// What players of other games bring: nothing, or what a captain of Harbour does better than others. By turns, since each
-/// game refuses what it does not know.
+/// Teams for scripted games: none, or a Harbour captain's speciality. They alternate, because each game rejects teams
+/// that it does not know.
 const OF_GAMES: [Option<&str>; 6] =
     [None, Some("boatswain"), None, Some("lookout"), None, Some("smuggler")];
 
-/// The same for a game by rules of its own.
+/// Returns the join payload with this team number for a scripted game.
 pub(super) fn of_game(number: usize) -> Value {
     json!({ "team": OF_GAMES[number % OF_GAMES.len()] })
 }
 
-/// What a player sends to queue with the team of this number.
+/// Returns a legacy client's join payload with this team number.
 pub(super) fn schema(number: usize, player: &str) -> Value {
     json!({ "name": "Fighter", "id": player, "team": pets(number) })
 }
 
-/// The same as the newest clients send it, with the rule set that he has chosen.
+/// Returns a newer client's join payload, which also names the rule set.
 pub(super) fn wrapped(number: usize, player: &str, rule_set: &str) -> Value {
     let team = allowed(number, rule_set);
     let schema = json!({ "name": "Fighter", "id": player, "team": team });
     json!({ "playerSchema": schema, "ruleSetId": rule_set })
 }
 
-/// Pets that a rule set allows: each has a gender, and whoever competes brings six of different species.
+/// Returns a team that the rule set allows. Every pet has a gender, and a competitive team has six different species.
 pub(super) fn allowed(number: usize, rule_set: &str) -> Vec<Value> {
     let mut team = pets(number);
     if rule_set == COMPETITIVE {
@@ -68,7 +68,7 @@ mod tests {
     fn every_number_has_a_team_of_pets() {
         for number in [0, 1, 99] {
             let schema = schema(number, "p");
-            let pets = schema["team"].as_array().expect("a list");
+            let pets = schema["team"].as_array().expect("the team is an array");
             assert!(!pets.is_empty() && pets.iter().all(|pet| pet["species"].is_string()));
         }
     }

@@ -1,4 +1,5 @@
-//! Somebody who logs in, exchanges tokens, logs out, and then tries the revoked token at every door.
+//! Actor that logs in, refreshes tokens and logs out, and then tries the revoked token on every node over HTTP and
+//! Socket.IO.
 
 use std::time::{Duration, Instant};
 
@@ -9,17 +10,17 @@ use super::hand::{Done, Guest, Hand, code_of};
 use crate::client::{Answer, Dial, Http};
 use crate::record::{Call, Class};
 
-/// Questions while the token counts.
+/// Number of requests made while the token is valid.
 const BEFORE: usize = 8;
 /// How long a revoked token is tried.
 const TRIED_FOR_MS: u64 = 4_000;
 const TRIED_FOR: Duration = Duration::from_millis(TRIED_FOR_MS);
 const PAUSE_MS: std::ops::Range<u64> = 30..90;
-/// Tries to log out, until there is an answer.
+/// Maximum number of logout attempts.
 const TRIES_MAX: usize = 20;
 
 pub(super) async fn go_on(mut hand: Hand) {
-    // One after the other: a fault would else begin and end between two times at which all log out.
+    // Stagger the actors. If they all logged out together, a fault could start and end between two rounds of logouts.
     hand.think(0..TRIED_FOR_MS).await;
     while !hand.world.is_stopping() {
         let Some(mut guest) = hand.guest().await else { continue };
@@ -57,7 +58,7 @@ async fn verify(hand: &Hand, node: usize, guest: &Guest) {
     hand.http(node, call, http.token(&guest.access), read).await;
 }
 
-/// Connects by the token, and leaves.
+/// Connects a socket with the token, then disconnects.
 async fn enter(hand: &Hand, node: usize, guest: &Guest) {
     let dial = Dial {
         address: hand.world.cluster.address(node),
@@ -81,9 +82,9 @@ async fn enter(hand: &Hand, node: usize, guest: &Guest) {
     }
 }
 
-/// Exchanges the refresh token, twice if need be: the second answer must be the first one.
+/// Exchanges the refresh token, in up to two attempts. The second reply must equal the first.
 async fn exchange(hand: &mut Hand, node: usize, guest: &mut Guest) {
-    // A try without an answer may have used the token up: whoever used it again would lose the family.
+    // An attempt with an unknown outcome may have consumed the token, and reusing it would revoke the whole family.
     let token = std::mem::take(&mut guest.refresh);
     if token.is_empty() {
         return;
@@ -103,7 +104,7 @@ async fn exchange(hand: &mut Hand, node: usize, guest: &mut Guest) {
                 return Done::fail(code_of(answer));
             }
             let (access, refresh) = (text(&data["accessToken"]), text(&data["refreshToken"]));
-            // Both tokens, by their ends: enough to see whether they are the same.
+            // Record only the tokens' last characters, which is enough to compare them.
             let end = |token: &str| token.chars().rev().take(12).collect::<String>();
             let out = json!({ "access": end(&access), "refresh": end(&refresh) });
             *pair.lock() = Some((access, refresh));
@@ -124,7 +125,7 @@ async fn exchange(hand: &mut Hand, node: usize, guest: &mut Guest) {
     }
 }
 
-/// Gives the token up, through one node after the other until one says so.
+/// Logs out, retrying on other nodes until the outcome is known.
 async fn log_out(hand: &mut Hand, guest: &Guest) {
     let (request, mut node) = (hand.request(), hand.any_node());
     for _ in 0..TRIES_MAX {

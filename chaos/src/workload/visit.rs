@@ -1,5 +1,5 @@
-//! One session of a player: through which node he is connected, how he comes back, and what he writes down of all that
-//! he hears. What he wants there is the business of whoever has the visit.
+//! One session of a player: its current node and socket, reconnection, and recording of received events. The actor that
+//! owns the session decides what to do with it.
 
 use std::time::Duration;
 
@@ -13,26 +13,26 @@ use crate::record::{Call, Class, Heard, Line, Party};
 
 const SESSION_CHARS: usize = 12;
 
-/// See the module's text.
+/// A player's session and its current connection.
 pub(crate) struct Visit {
     pub(super) hand: Hand,
     pub(super) guest: Guest,
     pub(super) session: String,
     pub(super) node: usize,
     pub(super) socket: Option<Socket>,
-    /// The private room that he is in, as he was told last.
+    /// The latest known state of the session's private room.
     pub(super) party: Option<Party>,
 }
 
 impl Visit {
-    /// A new session, at any node.
+    /// Creates a session on a random node, without connecting.
     pub(super) fn new(mut hand: Hand, guest: Guest) -> Self {
         let session = Alphanumeric.sample_string(&mut hand.rng, SESSION_CHARS);
         let node = hand.any_node();
         Self { hand, guest, session, node, socket: None, party: None }
     }
 
-    /// Leaves, and gives the hand back.
+    /// Disconnects and returns the client.
     pub(super) async fn close(mut self) -> Hand {
         if let Some(socket) = self.socket.take()
             && self.hand.chance(0.5)
@@ -42,7 +42,7 @@ impl Visit {
         self.hand
     }
 
-    /// Connects to one node after the other until one lets him in; false if the run ends first.
+    /// Tries nodes in turn until a connection succeeds. Returns false if the run stops first.
     pub(super) async fn come_back(&mut self) -> bool {
         while !self.connect().await {
             if self.hand.world.is_stopping() {
@@ -54,7 +54,7 @@ impl Visit {
         true
     }
 
-    /// Tries to connect to his node.
+    /// Makes one attempt to connect to the current node.
     pub(super) async fn connect(&mut self) -> bool {
         let dial = Dial {
             address: self.hand.world.cluster.address(self.node),
@@ -73,19 +73,19 @@ impl Visit {
         self.socket.is_some()
     }
 
-    /// Cuts his own connection: he comes back through another node.
+    /// Drops the connection, so that the session reconnects through another node.
     pub(super) fn go_elsewhere(&mut self) {
-        self.note(Heard::Gone { dismissed: false, why: "cut by himself".to_owned() });
+        self.note(Heard::Gone { dismissed: false, why: "closed by the client".to_owned() });
         self.socket = None;
         self.node = self.hand.other_node(self.node);
     }
 
-    /// Whose session it is: the player, and its id.
+    /// Returns the player id and the session id.
     pub(super) fn whom(&self) -> (String, String) {
         (self.guest.player.clone(), self.session.clone())
     }
 
-    /// Asks over his connection; `read` makes of the answer's data what is written down.
+    /// Emits an event on the session's socket. `read` converts the ack's data into the recorded output.
     pub(super) async fn ask(
         &self,
         call: Call,
@@ -96,7 +96,7 @@ impl Visit {
         self.hand.ask(socket, self.node, call, event, read).await
     }
 
-    /// The next thing that he hears; `None` if nothing comes in this time.
+    /// Receives the next event, or returns `None` on timeout.
     pub(super) async fn hear(&mut self, within: Duration) -> Option<Event> {
         let Some(socket) = &mut self.socket else {
             return Some(Event::Gone { dismissed: false, why: "no connection".to_owned() });
@@ -105,13 +105,13 @@ impl Visit {
         self.noted(event)
     }
 
-    /// What he has heard already and not looked at.
+    /// Returns the next queued event without waiting.
     pub(super) fn heard(&mut self) -> Option<Event> {
         let event = self.socket.as_mut().and_then(Socket::heard);
         self.noted(event)
     }
 
-    /// Takes note of what concerns the session itself.
+    /// Handles the events that concern the session itself: disconnects and private room events.
     fn noted(&mut self, event: Option<Event>) -> Option<Event> {
         match &event {
             Some(Event::Gone { dismissed, why }) => {
@@ -143,7 +143,7 @@ impl Visit {
         }
     }
 
-    /// Writes down what was heard.
+    /// Records a received event in the history.
     pub(super) fn note(&self, heard: Heard) {
         let (player, session) = self.whom();
         let socket = self.socket.as_ref().map(|socket| socket.id().to_owned());

@@ -1,5 +1,5 @@
-//! Somebody who watches the battles of others, of whom he knows nothing but the room. He comes in the middle, and comes
-//! back through another node when his connection is lost.
+//! Actor that spectates other players' battles, knowing only the room id. It joins mid-battle, and reconnects through
+//! another node if its connection is lost.
 
 use std::time::{Duration, Instant};
 
@@ -12,20 +12,20 @@ use super::visit::Visit;
 use crate::client::Event;
 use crate::record::{Call, Heard};
 
-/// Battles that one player watches.
+/// Number of battles that one guest spectates.
 const BATTLES: usize = 4;
-/// How long one battle is watched.
+/// Maximum time spent on one battle.
 const PATIENCE: Duration = Duration::from_secs(20);
 const SILENCE: Duration = Duration::from_secs(1);
 
-/// A battle that somebody watches.
+/// A battle that is being spectated.
 pub(super) struct Watched {
     pub(super) room: String,
     pub(super) is_over: bool,
     sight: Sight,
 }
 
-/// Watches until the run ends.
+/// Spectates battles until the run stops.
 pub(super) async fn go_on(mut hand: Hand) {
     while !hand.world.is_stopping() {
         let Some(guest) = hand.guest().await else { continue };
@@ -38,7 +38,7 @@ pub(super) async fn go_on(mut hand: Hand) {
     }
 }
 
-/// Watches the battle that was made last, if it is another one than before; gives its room.
+/// Spectates the most recently matched battle, if it differs from `before`. Returns its room id.
 async fn watch_one(visit: &mut Visit, before: Option<String>) -> Option<String> {
     let began = Instant::now();
     let mut room = None;
@@ -62,7 +62,7 @@ async fn watch_one(visit: &mut Visit, before: Option<String>) -> Option<String> 
             (None, Some(room)) => {
                 watched = visit.spectate(room).await;
                 if watched.is_none() {
-                    // It may be over.
+                    // The battle may have ended.
                     visit.hand.again().await;
                     break;
                 }
@@ -73,7 +73,7 @@ async fn watch_one(visit: &mut Visit, before: Option<String>) -> Option<String> 
             }
         }
     }
-    // The next one is asked for over a new connection: this one would go on to tell of the battle.
+    // Use a new connection for the next battle, because this one would keep receiving the current battle's events.
     if watched.is_some() {
         visit.go_elsewhere();
     }
@@ -81,7 +81,7 @@ async fn watch_one(visit: &mut Visit, before: Option<String>) -> Option<String> 
 }
 
 impl Visit {
-    /// Asks to watch the battle in this room.
+    /// Joins the battle in this room as a spectator.
     pub(super) async fn spectate(&mut self, room: &str) -> Option<Watched> {
         let (player, session) = self.whom();
         let payload = json!({ "battleRoomId": room });
@@ -91,7 +91,7 @@ impl Visit {
         done.is_ok().then_some(Watched { room, is_over: false, sight })
     }
 
-    /// Takes what was heard, as far as it is about the battle.
+    /// Handles an event if it concerns the spectated battle.
     pub(super) fn watch(&self, watched: &mut Watched, event: &Event) {
         let Event::Push(name, argument) = event else { return };
         match name.as_str() {
@@ -107,7 +107,7 @@ impl Visit {
     fn watch_message(&self, watched: &mut Watched, message: &Value) {
         let Watched { room, sight, .. } = watched;
         let sequence = &message["sequenceId"];
-        // At first he is told how the battle stands, as if it began there.
+        // A spectator's first message is the current state, in the form of a battle start.
         let glimpse = if message["data"]["players"].is_array() {
             let mut state = message["data"].clone();
             if state["sequenceId"].is_null() {

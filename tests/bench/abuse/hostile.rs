@@ -1,4 +1,5 @@
-//! The hostile sockets. They have a thread of their own, which gets what is left of the processors: real ones bring their machines.
+//! The abusive sockets. They run on their own low-priority thread, because real abusive clients would not take CPU from
+//! the server's host.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -11,14 +12,14 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::harness::Raw;
 
-/// How often each comes, and for so long he keeps a socket that is not cut.
+/// Interval between a client's connections, and the longest time that it keeps one open.
 pub(crate) const VISIT: Duration = Duration::from_secs(10);
-/// How often those come who do nothing else.
+/// Interval between connections of the clients that only reconnect.
 const STORM: Duration = Duration::from_secs(2);
-/// Events of a flood in one go.
+/// Number of events in one burst of a flood.
 const FLOOD: usize = 200;
 
-/// 128 KiB of pets, where a team has six.
+/// A join request with 128 KiB of pets, where a team has six.
 static OVERSIZED: LazyLock<String> = LazyLock::new(|| {
     let pet = r#"{"name":"pet","species":"x","level":100,"skills":["a","b","c","d"]}"#;
     let pets = vec![pet; 128 * 1024 / pet.len()].join(",");
@@ -27,28 +28,28 @@ static OVERSIZED: LazyLock<String> = LazyLock::new(|| {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Kind {
-    /// Says what nobody understands.
+    /// Sends malformed and unknown packets.
     Garbage,
-    /// Asks, and never reads an answer.
+    /// Sends requests and never reads the acks.
     Deaf,
-    /// Asks far more than it may.
+    /// Sends requests far above the rate limit.
     Flood,
-    /// Comes and goes.
+    /// Connects and disconnects.
     Storm,
-    /// Queues with thousands of pets.
+    /// Joins the queue with thousands of pets.
     Oversized,
 }
 
 const KINDS: [Kind; 5] = [Kind::Garbage, Kind::Deaf, Kind::Flood, Kind::Storm, Kind::Oversized];
 
-/// One of them.
+/// An abusive client.
 pub(crate) struct Enemy {
     pub(crate) node: SocketAddr,
     pub(crate) player: String,
     pub(crate) from: Ipv4Addr,
 }
 
-/// What they have done.
+/// Counters of the abusive clients' activity.
 #[derive(Default)]
 pub(crate) struct Deeds {
     pub(crate) knocks: AtomicU64,
@@ -57,19 +58,19 @@ pub(crate) struct Deeds {
     pub(crate) bytes: AtomicU64,
 }
 
-/// All of them at work.
+/// Handle to all running abusive clients.
 pub(crate) struct Siege {
     stop: oneshot::Sender<()>,
     thread: JoinHandle<Arc<Deeds>>,
 }
 
 impl Siege {
-    /// They are of each kind in equal parts, and all there after one [`VISIT`].
+    /// Starts the clients, in equal numbers of each kind. All have connected after one [`VISIT`].
     pub(crate) fn begin(enemies: Vec<Enemy>) -> Self {
         let (stop, stopped) = oneshot::channel();
         let thread = thread::spawn(move || {
-            // On Linux it is of this thread alone.
-            rustix::process::nice(19).expect("anybody may step back");
+            // On Linux this affects only the current thread.
+            rustix::process::nice(19).expect("lowering the priority needs no privileges");
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let runtime = runtime.expect("start a runtime");
             let (deeds, count) = (Arc::<Deeds>::default(), enemies.len());
@@ -85,7 +86,7 @@ impl Siege {
 
     pub(crate) fn end(self) -> Arc<Deeds> {
         drop(self.stop);
-        self.thread.join().expect("they don't panic")
+        self.thread.join().expect("the abuse thread does not panic")
     }
 }
 
@@ -98,7 +99,7 @@ impl Enemy {
         }
     }
 
-    /// Until he is cut.
+    /// Runs one connection until the server closes it.
     async fn visit(&self, kind: Kind, deeds: &Deeds) -> Option<()> {
         deeds.knocks.fetch_add(1, Relaxed);
         let mut raw = Raw::try_connect(self.node, &self.player, self.from).await?;

@@ -1,4 +1,4 @@
-//! What the disk itself allows a log: bare appends, each durable before the next one.
+//! Disk baseline for a log: raw appends, each synced before the next.
 
 use std::fs::File;
 use std::io;
@@ -8,18 +8,18 @@ use std::time::{Duration, Instant};
 use crate::parts::book::quantile;
 
 const APPENDS: usize = 1_000;
-/// An entry of one choice; so many share a sync in the second line.
+/// Size of an entry with one choice, and the number of entries per sync in the batched case.
 const ENTRY: usize = 300;
 const GROUP: usize = 64;
 
-/// Measures it in the folder for temporary files, where the nodes' folders are, too.
+/// Measures the disk that holds the temporary directory, which the nodes also use.
 pub(crate) fn limits() -> String {
     let ways = [
-        ("one after the other, each makes the file longer", 1, false),
-        ("one after the other, into blocks that are there", 1, true),
-        ("64 at once, into blocks that are there", GROUP, true),
+        ("one at a time, extending the file", 1, false),
+        ("one at a time, into preallocated blocks", 1, true),
+        ("64 at once, into preallocated blocks", GROUP, true),
     ];
-    let mut said = "a bare append of 300 bytes with fdatasync:".to_owned();
+    let mut said = "raw append of 300 bytes with fdatasync:".to_owned();
     for (what, group, has_room) in ways {
         match measure(group, has_room) {
             Ok(mut times) => {

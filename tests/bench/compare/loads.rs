@@ -1,4 +1,4 @@
-//! What is asked of each side, and what is measured.
+//! The loads applied to each server, and their measurements.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -19,25 +19,25 @@ use crate::parts::player::{Heard, Player};
 use crate::sides::Side;
 use crate::table::{Row, Values};
 
-/// Sockets that do nothing.
+/// Number of idle sockets.
 const IDLE: usize = 2_000;
-/// Players who queue as fast as they can, and how many of them at once.
+/// Number of players that queue as fast as possible, and how many do so concurrently.
 const CROWD: usize = 8_000;
 const WINDOW: usize = 64;
-/// Players who queue at a steady pace, and the pace: one each 5 ms.
+/// Number of players that queue at a steady rate, and the interval between them.
 const STEADY: usize = 2_000;
 const PACE: Duration = Duration::from_millis(5);
-/// Pairs who fight, and the time in which each of their turns comes.
+/// Numbers of battling pairs for the light and heavy loads, and the duration of a turn.
 const QUIET_PAIRS: usize = 50;
 const BUSY_PAIRS: usize = 500;
 const TURN_MS: u64 = 1_000;
-/// Nothing is counted before they have fought for so long, and then for so long.
+/// Warm-up time, and the length of the measurement after it.
 const WARM: Duration = Duration::from_secs(8);
 const SPAN: Duration = Duration::from_secs(20);
-/// Connections that are made at once.
+/// Number of concurrent connection attempts.
 const DIALS: usize = 64;
 
-/// Memory and matches.
+/// Measures memory use and matchmaking.
 pub(crate) async fn matches(side: &Side) -> Values {
     let mut values = Values::default();
     let empty = side.memory();
@@ -46,7 +46,7 @@ pub(crate) async fn matches(side: &Side) -> Values {
     let idle = side.players(IDLE).await;
     let before = side.memory();
     let dial = |id: String| async move {
-        Light::reach(side.address(0), &id, Ipv4Addr::new(127, 0, 0, 2)).await.expect("let in")
+        Light::reach(side.address(0), &id, Ipv4Addr::new(127, 0, 0, 2)).await.expect("the connection is accepted")
     };
     let sockets: Vec<_> =
         futures::stream::iter(idle).map(dial).buffer_unordered(DIALS).collect().await;
@@ -68,7 +68,7 @@ pub(crate) async fn matches(side: &Side) -> Values {
     let waited = join_all(matching).await.into_iter().filter_map(|it| it.ok()?);
     values.times(Row::SteadyMedian, Row::SteadyLate, waited.map(|(_, waited)| waited).collect());
 
-    eprintln!("  {STEADY} players at a steady pace, lost {}", book.take().lost);
+    eprintln!("  {STEADY} players at a steady rate, lost {}", book.take().lost);
     let players = connect(side, CROWD, &book).await;
     let (began, cpu) = (Instant::now(), side.cpu());
     let joining = futures::stream::iter(players.into_iter().map(|it| tokio::spawn(join(it))));
@@ -83,7 +83,7 @@ pub(crate) async fn matches(side: &Side) -> Values {
     values
 }
 
-/// Players with a team, on all nodes.
+/// Connects players across all nodes, each with a team.
 async fn connect(side: &Side, count: usize, book: &Arc<Book>) -> Vec<(Player, serde_json::Value)> {
     let players = side.players(count).await.into_iter().enumerate();
     let dial = |(at, id): (usize, String)| async move {
@@ -94,7 +94,7 @@ async fn connect(side: &Side, count: usize, book: &Arc<Book>) -> Vec<(Player, se
     connected.filter_map(std::future::ready).collect().await
 }
 
-/// Queues, and waits for the match; the connection stays open.
+/// Joins the queue and waits for the match. The connection stays open.
 async fn join((mut player, team): (Player, serde_json::Value)) -> Option<(Player, Duration)> {
     let began = Instant::now();
     player.emit("joinMatchmaking", &[team]).await.ok()?;
@@ -102,7 +102,7 @@ async fn join((mut player, team): (Player, serde_json::Value)) -> Option<(Player
     Some((player, told - began))
 }
 
-/// Battles in which each pair has a turn a second.
+/// Measures battles in which each pair plays one turn per second.
 pub(crate) async fn choices(side: &Side) -> Values {
     let mut values = Values::default();
     let book = Arc::<Book>::default();
@@ -152,7 +152,7 @@ async fn fight(
     let mut rng = StdRng::seed_from_u64(at as u64);
     let (nodes, players) =
         ([side.address(at), side.address(at + 1)], [(first, None), (second, None)]);
-    // The book counts what was lost.
+    // The lost connection has already been counted.
     let Ok(mut duo) = Duo::connect(nodes, &players, book).await else { return };
     let manner = Manner { think_ms: (TURN_MS, TURN_MS), turns_max: u32::MAX };
     let fighting = async { while duo.fight(queue, manner, &mut rng).await.is_ok() {} };

@@ -1,4 +1,4 @@
-//! The table as a page that one can look at, with the times behind it, and as JSON.
+//! Writes the results as an HTML page with latency distributions, and as JSON.
 
 use std::fmt::Write as _;
 use std::io;
@@ -10,15 +10,15 @@ use crate::sides::NAMES;
 use crate::table::{Row, Table, short};
 
 const STYLE: &str = include_str!("page.css");
-/// What the sides are called, and how they are drawn.
+/// CSS class and label of each server.
 const SIDES: [(&str, &str); 3] = [("ours", "ours"), ("lock", "Node + lock"), ("lua", "Node + Lua")];
 /// Size of a plot.
 const WIDTH: f64 = 440.0;
 const HEIGHT: f64 = 150.0;
-/// Points of a line.
+/// Number of points per curve.
 const POINTS: usize = 100;
 
-/// Writes both; gives where the page is.
+/// Writes both files and returns the path of the page.
 pub(crate) fn write(folder: &Path, table: &Table) -> io::Result<PathBuf> {
     std::fs::create_dir_all(folder)?;
     let path = folder.canonicalize()?.join("compare.html");
@@ -43,15 +43,15 @@ fn machine() -> String {
     let about = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
     let model = about.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let cores = std::thread::available_parallelism().map_or(0, usize::from);
-    format!("{cores} × {}", model.map_or("unknown processor", |(_, model)| model.trim()))
+    format!("{cores} × {}", model.map_or("unknown CPU", |(_, model)| model.trim()))
 }
 
 fn page(table: &Table) -> String {
     let mut html = format!(
-        "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport content='width=device-width'>\
-         <title>Side by side</title><style>{STYLE}</style><main><h1>Side by side</h1>\
-         <p>Three processes of each, one load, one run, on {}. The ratio is ours to Node with a lock.\
-         <table><tr><th><th>ours<th>Node + lock<th>Node + Lua<th>ratio<th>goal",
+        "<!doctype html><html lang=en><meta charset=utf-8><meta name=viewport \
+         content='width=device-width'><title>Side by side</title><style>{STYLE}</style><main><h1>Side by \
+         side</h1><p>Three processes of each server, under the same load, in one run, on {}. The ratio compares \
+         ours with Node + lock. <table><tr><th><th>ours<th>Node + lock<th>Node + Lua<th>ratio<th>goal",
         machine().replace('<', "&lt;")
     );
     for row in Row::ALL {
@@ -66,7 +66,7 @@ fn page(table: &Table) -> String {
         let ratio = ratio.map(short).unwrap_or_default();
         let _ = write!(html, "<td class=ratio>{ratio}<td>{sign} {}", row.goal());
     }
-    html += "</table><h2>How long who waited</h2><p class=key>";
+    html += "</table><h2>Latency distributions</h2><p class=key>";
     for (side, name) in SIDES {
         let _ = write!(html, "<span class='{side}'>{name}</span> ");
     }
@@ -77,7 +77,7 @@ fn page(table: &Table) -> String {
     html + "</div></main></html>\n"
 }
 
-/// Which share waited no longer than how long, for each side.
+/// Plots each server's cumulative latency distribution.
 fn plot(table: &Table, row: Row) -> String {
     let of = |side: &str| table.0.get(side).and_then(|values| values.times.get(&row));
     let late = SIDES.iter().filter_map(|(side, _)| {

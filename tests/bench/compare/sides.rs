@@ -1,4 +1,4 @@
-//! The servers that are compared: three processes of each kind.
+//! The servers under comparison, with three processes each.
 
 use std::io::{BufRead, BufReader};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -11,20 +11,20 @@ use crate::harness::cluster::Trio;
 use crate::harness::guest;
 use crate::harness::redis::Redis;
 
-/// All of them, ours first.
+/// Names of the servers, ours first.
 pub(crate) const NAMES: [&str; 3] = ["ours", "lock", "lua"];
-/// Guests that are made at once.
+/// Number of guests created concurrently.
 const AT_ONCE: usize = 64;
-/// Ticks of the kernel's accounting in a second.
+/// Kernel clock ticks per second in CPU accounting.
 const TICKS: f64 = 100.0;
 
-/// Three running processes, and whatever they need.
+/// Three running server processes and their dependencies.
 pub(crate) enum Side {
     Ours(Trio),
     Plain(Vec<Plain>, Redis),
 }
 
-/// A Node process; killed when it is dropped.
+/// A Node.js process, killed on drop.
 pub(crate) struct Plain {
     process: Child,
     address: SocketAddr,
@@ -47,10 +47,10 @@ impl Plain {
             .env("NODE_ENV", "production")
             .stdout(Stdio::piped())
             .spawn()
-            .expect("Node is installed by `make setup`");
-        let mut lines = BufReader::new(process.stdout.take().expect("it is piped")).lines();
+            .expect("Node.js is installed by `make setup`");
+        let mut lines = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
         let ready = lines.find_map(|line| line.ok()?.strip_prefix("READY ")?.parse::<u16>().ok());
-        let port = ready.expect("it says its port: run `make setup` for its packages");
+        let port = ready.expect("the script prints its port: run `make setup` to install its packages");
         Self { process, address: (Ipv4Addr::LOCALHOST, port).into() }
     }
 }
@@ -65,7 +65,7 @@ impl Side {
         Self::Plain(nodes, redis)
     }
 
-    /// Where the node with this number listens; they take turns.
+    /// Returns the address of a node, chosen round-robin by `number`.
     pub(crate) fn address(&self, number: usize) -> SocketAddr {
         match self {
             Self::Ours(trio) => trio.nodes[number % 3].address(),
@@ -73,7 +73,7 @@ impl Side {
         }
     }
 
-    /// Players that may connect.
+    /// Returns the ids of players that may connect.
     pub(crate) async fn players(&self, count: usize) -> Vec<String> {
         match self {
             Self::Ours(trio) => {
@@ -93,11 +93,12 @@ impl Side {
         }
     }
 
-    /// Seconds of processor time that all processes have used, Redis included.
+    /// Returns the CPU time used by all processes, including Redis, in seconds.
     pub(crate) fn cpu(&self) -> f64 {
         let ticks = self.pids().into_iter().map(|pid| {
             let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-            // The name in parentheses may contain anything; user and system time stand 12 fields behind it.
+            // The name in parentheses can contain any characters. User and system time are the 12th and 13th fields
+            // after it.
             let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields);
             let times = fields.split_whitespace().skip(11).take(2);
             times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>()
@@ -105,12 +106,12 @@ impl Side {
         ticks.sum::<u64>() as f64 / TICKS
     }
 
-    /// Memory of the first node, KiB.
+    /// Returns the resident memory of the first node, in KiB.
     pub(crate) fn memory(&self) -> f64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pids()[0]));
-        let status = status.expect("it runs");
+        let status = status.expect("the process is running");
         let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
         let kib = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
-        kib.expect("the kernel tells it")
+        kib.expect("the status contains VmRSS")
     }
 }

@@ -1,4 +1,4 @@
-//! What was measured, side by side, and how far it is from where it should be.
+//! The comparison table: each server's results, and how they compare with the goals.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::parts::book::quantile;
 use crate::sides::NAMES;
 
-/// What is measured, in the order of the table.
+/// A measured quantity. The variants are in table order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Row {
     Matches,
@@ -49,18 +49,19 @@ impl Row {
             Self::CrowdLate => "queue to match, 64 players at once, p99, ms",
             Self::SteadyMedian => "queue to match, 200 players/s, p50, ms",
             Self::SteadyLate => "queue to match, 200 players/s, p99, ms",
-            Self::MatchCpu => "processor time for 10,000 matches, s",
+            Self::MatchCpu => "CPU time for 10,000 matches, s",
             Self::QuietMedian => "choice to opponent, 100 choices/s, p50, ms",
             Self::QuietLate => "choice to opponent, 100 choices/s, p99, ms",
             Self::BusyMedian => "choice to opponent, 1,000 choices/s, p50, ms",
             Self::BusyLate => "choice to opponent, 1,000 choices/s, p99, ms",
-            Self::ChoiceCpu => "processor time for 10,000 choices, s",
+            Self::ChoiceCpu => "CPU time for 10,000 choices, s",
             Self::Socket => "memory of an idle socket, KiB",
             Self::Empty => "memory of an empty node, MiB",
         }
     }
 
-    /// Ours, as a multiple of Node with a lock: at least so many of the first, at most of the others.
+    /// Returns the target ratio of ours to Node with a lock: a minimum for matches per second, and a maximum for the
+    /// rest.
     pub(crate) fn goal(self) -> f64 {
         match self {
             Self::Matches => 8.0,
@@ -71,17 +72,17 @@ impl Row {
         }
     }
 
-    /// Whether this multiple is good enough.
+    /// Whether the ratio meets the goal.
     pub(crate) fn is_met(self, ratio: f64) -> bool {
         if self == Self::Matches { ratio >= self.goal() } else { ratio <= self.goal() }
     }
 }
 
-/// What one side was seen to do.
+/// The results of one server.
 #[derive(Debug, Default)]
 pub(crate) struct Values {
     pub(crate) rows: BTreeMap<Row, f64>,
-    /// All times behind a median, in order, milliseconds.
+    /// The sorted samples behind each median, in milliseconds.
     pub(crate) times: BTreeMap<Row, Vec<f64>>,
 }
 
@@ -98,7 +99,7 @@ impl Values {
     }
 }
 
-/// All sides.
+/// The results of all servers.
 #[derive(Debug, Default)]
 pub(crate) struct Table(pub(crate) BTreeMap<&'static str, Values>);
 
@@ -113,13 +114,13 @@ impl Table {
         self.0.get(side)?.rows.get(&row).copied()
     }
 
-    /// Ours, as a multiple of Node with a lock.
+    /// Returns the ratio of ours to Node with a lock.
     pub(crate) fn ratio(&self, row: Row) -> Option<f64> {
         Some(self.value(NAMES[0], row)? / self.value(NAMES[1], row)?)
     }
 }
 
-/// Three digits that count.
+/// Formats a value with about three significant digits.
 pub(crate) fn short(value: f64) -> String {
     match value {
         value if value >= 100.0 => format!("{value:.0}"),
@@ -144,6 +145,6 @@ impl fmt::Display for Table {
             let goal = format!("{sign} {}{}", row.goal(), mark.unwrap_or_default());
             print(f, [row.name(), &a, &b, &c, &ratio, &goal])?;
         }
-        write!(f, "ratio: ours to Node with a lock; *: not there yet")
+        write!(f, "ratio: ours to Node with a lock; *: goal not met")
     }
 }

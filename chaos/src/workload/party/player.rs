@@ -1,4 +1,4 @@
-//! Somebody who plays in a private room.
+//! Actor that plays in a private room.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,16 +14,16 @@ use crate::workload::team;
 struct Player {
     fighter: Fighter,
     meeting: Arc<Meeting>,
-    /// Whether he is the one who opens the room.
+    /// Whether this player creates the room.
     opens: bool,
     was_inside: bool,
-    /// Rooms of battles that are over.
+    /// Room ids of the finished battles.
     fought: BTreeSet<String>,
-    /// What had no answer, with its request.
+    /// An action with an unknown outcome, and its request id.
     unanswered: Option<(Deed, String)>,
 }
 
-/// Comes, fights and leaves.
+/// Enters the room, plays its battles and leaves.
 pub(super) async fn take_part(mut hand: Hand, temper: Temper, meeting: Arc<Meeting>, opens: bool) {
     let Some(guest) = hand.guest().await else { return };
     let fighter = Fighter::new(hand, guest, temper);
@@ -34,7 +34,7 @@ pub(super) async fn take_part(mut hand: Hand, temper: Temper, meeting: Arc<Meeti
 }
 
 impl Player {
-    /// Does one thing; false once there is nothing left for him to do.
+    /// Performs one step. Returns false once the player has finished.
     async fn goes_on(&mut self) -> bool {
         if self.fighter.visit.socket.is_none() {
             if !self.fighter.come_back().await {
@@ -70,11 +70,11 @@ impl Player {
         true
     }
 
-    /// Opens the room, or joins it by its code; false if he was in one, or it is too late.
+    /// Creates the room, or joins it with its code. Returns false if the player has already left it, or time is up.
     async fn comes_in(&mut self) -> bool {
         let visit = &mut self.fighter.visit;
         if self.was_inside || self.meeting.is_over(&visit.hand.world) {
-            // A battle may have begun when he left.
+            // A battle may have started just as the player left.
             return !self.fighter.look_back().await;
         }
         if self.opens {
@@ -92,7 +92,7 @@ impl Player {
         };
         let payload = self.payload(deed, party);
         let done = self.fighter.visit.act(deed, &party.code, &request, payload.as_ref()).await;
-        // What he is told of a deed comes before its answer.
+        // The events caused by an action arrive before its ack.
         let is_gone = self.fighter.socket_is_gone().await;
         let visit = &mut self.fighter.visit;
         match done.class {
@@ -105,7 +105,7 @@ impl Player {
                 let begun = visit.party.as_ref().and_then(|party| battle_of(party, own));
                 let begun = begun.filter(|room| !self.fought.contains(*room)).map(str::to_owned);
                 visit.party = None;
-                // He has left the room, and not his opponent.
+                // A battle that has already started must still be played after leaving the room.
                 if let Some(room) = begun {
                     self.fighter.enter(room);
                 }
@@ -142,7 +142,7 @@ impl Player {
         }
     }
 
-    /// Hears what others do; asks how it stands if that is nothing.
+    /// Waits for an event, and polls the room's state if none arrives.
     async fn listen(&mut self) {
         match self.fighter.visit.hear(SILENCE).await {
             None => self.fighter.visit.look_at_party().await,
@@ -151,13 +151,13 @@ impl Player {
     }
 }
 
-/// The battle that this player has in the party now.
+/// Returns the battle that this player is currently playing in the private room, if any.
 fn battle_of<'a>(party: &'a Party, player: &String) -> Option<&'a str> {
     let fights = party.status == "started" && party.players.contains(player);
     party.battle.as_deref().filter(|_| fights)
 }
 
-/// What a player does in a party that waits; nothing, if it is the other one's turn.
+/// Returns a player's next action in a waiting room, or `None` if the other player must act.
 fn next(party: &Party, own: &String, is_enough: bool, hands_over: bool) -> Option<Deed> {
     let others_are_ready =
         party.players.iter().filter(|player| *player != own).all(|it| party.ready.contains(it));
@@ -200,6 +200,6 @@ mod tests {
         let started = Party { status: "started".to_owned(), battle: Some("r".to_owned()), ..ready };
         assert_eq!(does(&started, "ann"), None);
         assert_eq!(battle_of(&started, &"bob".to_owned()), Some("r"));
-        assert_eq!(battle_of(&started, &"cid".to_owned()), None, "he only watches");
+        assert_eq!(battle_of(&started, &"cid".to_owned()), None, "Cid is only a spectator");
     }
 }

@@ -1,4 +1,4 @@
-//! Somebody who watches the battles of a private room.
+//! Actor that spectates the battles of a private room.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ struct Spectator {
     visit: Visit,
     meeting: Arc<Meeting>,
     was_inside: bool,
-    /// The battle that he watches, or watched last.
+    /// The current or most recent spectated battle.
     watched: Option<Watched>,
-    /// What had no answer, with its request.
+    /// An action with an unknown outcome, and its request id.
     unanswered: Option<(Deed, String)>,
 }
 
-/// Comes, watches and leaves.
+/// Joins the room, spectates its battles and leaves.
 pub(super) async fn take_part(mut hand: Hand, meeting: Arc<Meeting>) {
     let Some(guest) = hand.guest().await else { return };
     let visit = Visit::new(hand, guest);
@@ -31,13 +31,13 @@ pub(super) async fn take_part(mut hand: Hand, meeting: Arc<Meeting>) {
 }
 
 impl Spectator {
-    /// Does one thing; false once there is nothing left for him to do.
+    /// Performs one step. Returns false once the spectator has finished.
     async fn goes_on(&mut self) -> bool {
         if self.visit.socket.is_none() {
             if !self.visit.come_back().await {
                 return false;
             }
-            // Who comes back to a battle has to ask for it anew.
+            // After reconnecting, a spectator has to join the battle again.
             self.watched = self.watched.take().filter(|watched| watched.is_over);
             self.visit.look_at_party().await;
         }
@@ -54,7 +54,7 @@ impl Spectator {
         self.was_inside = true;
         let last = self.watched.as_ref().map(|watched| &watched.room);
         if is_over {
-            // Nobody waits for him.
+            // No other actor depends on the spectator, so one attempt is enough.
             self.act(Deed::Leave, &party.code).await;
             return false;
         } else if let Some(battle) = party.battle.filter(|room| Some(room) != last)
@@ -62,7 +62,7 @@ impl Spectator {
         {
             self.watched = self.visit.spectate(&battle).await;
             if self.watched.is_none() {
-                // It may be over.
+                // The battle may have ended.
                 self.pause().await;
                 self.visit.look_at_party().await;
             }
@@ -91,7 +91,8 @@ impl Spectator {
         self.pause().await;
     }
 
-    /// After something that was refused or had no answer. The connection may be gone: that is told like anything else.
+    /// Pauses after a rejected or unacknowledged request, then handles the queued events, which may include a
+    /// disconnect.
     async fn pause(&mut self) {
         tokio::time::sleep(PAUSE).await;
         while let Some(event) = self.visit.heard() {
