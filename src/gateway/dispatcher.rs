@@ -1,9 +1,9 @@
-//! Delivers what the log decided to the sockets held here, in log order: for each proposal first the
-//! answer to who asked (if that was here), then its effects. So QUEUED comes before `matchSuccess`.
+//! Delivers the results of committed commands to this node's sockets, in log order. For each proposal it first sends
+//! the ack, if the request came from this node, and then the effects. `QUEUED` therefore arrives before `matchSuccess`.
 //!
-//! The dispatcher never waits for a socket, a worker or the disk: sockets have bounded queues of their
-//! own and are cut when they are full, and a worker's orders wait for it (`battle/host/mailbox.rs`).
-//! What the feed left out is made up for from the state (`dispatcher/reconcile.rs`).
+//! The dispatcher never blocks on a socket, a worker or the disk. Each socket has a bounded outbox and is disconnected
+//! when that is full, and work for a worker is queued (`battle/host/mailbox.rs`). After a gap in the effect feed,
+//! sockets are reconciled with the state machine (`dispatcher/reconcile.rs`).
 
 mod parties;
 mod reconcile;
@@ -39,47 +39,47 @@ use crate::sockets::wire::{
 };
 use crate::traces::{self, Step};
 
-/// Log target of the line-by-line account of what was decided and delivered; `demo` prints it.
+/// Log target for the lines that record each delivered effect. `demo` prints them.
 pub(crate) const TRANSCRIPT: &str = "transcript";
 
-/// Why a proposal has no reply.
+/// Error outcome of a proposal.
 #[derive(Debug)]
 pub(crate) enum Failure {
-    /// Refused by the log: nothing changed.
+    /// The state machine rejected the command, and nothing changed.
     Rejected(Rejection),
-    /// It may have happened; a retry with the same client-chosen id is safe.
+    /// The outcome is unknown. Retrying with the same client request id is safe.
     Unavailable,
 }
 
-/// What to do with the answer to a proposal; runs in its place in log order and must not block.
+/// Callback for a proposal's outcome. It runs in log order and must not block.
 pub(crate) type OnCommitted = Box<dyn FnOnce(Result<Reply, Failure>) + Send>;
 
-/// Answers owed by this node, by the request they belong to. Bounded by what the cluster lets wait.
+/// This node's pending acks, by request id. Bounded by the cluster's limit on waiting proposals.
 #[derive(Default)]
 pub(crate) struct Acks {
     owed: Mutex<HashMap<RequestId, (OnCommitted, Hold)>>,
 }
 
 impl Acks {
-    /// The answer to this request is owed; said before the request is submitted. The hold on it lasts until
-    /// the debt is paid, so that the state tells the answer where the feed leaves it out.
+    /// Registers a pending ack. Call this before submitting the request. `hold` is kept until the ack is taken, so the
+    /// state machine retains the outcome in case the feed skips it.
     pub(crate) fn owe(&self, request: RequestId, hold: Hold, answer: OnCommitted) {
         self.owed.lock().insert(request, (answer, hold));
     }
 
-    /// Takes the debt over, unless it has been paid: exactly one caller gets it.
+    /// Removes and returns a pending ack. Exactly one caller receives it.
     pub(crate) fn take(&self, request: RequestId) -> Option<OnCommitted> {
         let (answer, _hold) = self.owed.lock().remove(&request)?;
         Some(answer)
     }
 
-    /// The requests whose answers are owed.
+    /// Returns the ids of the requests with pending acks.
     fn requests(&self) -> Vec<RequestId> {
         self.owed.lock().keys().copied().collect()
     }
 }
 
-/// Sockets of this node in the seats of a room.
+/// This node's sockets in a room, by seat.
 type Sockets = [Option<Watcher>; 2];
 
 const NOBODY: Sockets = [None, None];
@@ -90,7 +90,7 @@ fn alone(seat: Seat, socket: Arc<LocalSocket>, returned: bool) -> Sockets {
     sockets
 }
 
-/// What a trace calls something that a player has brought about; `None`: it was not a player.
+/// Returns the trace span name for an effect that a player caused, or `None` for any other effect.
 fn of_a_player(effect: &Effect) -> Option<&'static str> {
     match effect {
         Effect::TicketAdded { .. } => Some("applied: queued"),
@@ -103,7 +103,7 @@ fn of_a_player(effect: &Effect) -> Option<&'static str> {
     }
 }
 
-/// See the module's text.
+/// Consumes the effect feed and delivers acks and effects to local sockets.
 pub(crate) struct Dispatcher {
     pub(crate) cluster: Cluster,
     pub(crate) sessions: Arc<LocalSessions>,
@@ -112,28 +112,30 @@ pub(crate) struct Dispatcher {
     pub(crate) counters: Arc<Counters>,
     pub(crate) records: Arc<dyn Records>,
     pub(crate) reports: Arc<LocalReports>,
-    /// To be told what has changed, for the mirror in Redis.
+    /// Records changes for the Redis mirror.
     pub(crate) marks: Option<Arc<Marks>>,
-    /// Who was in which private room.
+    /// Former members of private rooms.
     pub(super) former: Arc<FormerParties>,
     pub(super) galleries: Arc<Galleries>,
-    /// Index up to which everything has been delivered.
+    /// Log index up to which everything has been delivered.
     pub(crate) delivered: watch::Sender<u64>,
 }
 
 impl Dispatcher {
-    /// Runs until the feed ends, which it does when the node stops.
+    /// Runs until the feed ends, which happens when the node stops.
     pub(crate) async fn run(self, mut feed: EffectFeed) {
         self.open_homes();
-        // Up to here the state has told what the feed left out, and also what it has yet to bring.
+        // Index of the last reconciliation. It covers all effects up to there, including those that the feed has yet to
+        // deliver.
         let mut known = 0;
         while let Some(item) = feed.recv().await {
             match item {
                 FeedItem::Applied(entry) => self.deliver(&entry, entry.index > known),
                 FeedItem::Reset { index } => {
-                    warn!(raft.index = index, "effects were skipped: reconcile with the state");
+                    warn!(raft.index = index, "effects were skipped: reconciling with the state machine");
                     known = self.reconcile();
-                    // After the state was read: what it knows already will not be told again.
+                    // Clear the cache after reading the state, because the effects that the state includes will not be
+                    // delivered.
                     self.records.forget_all();
                     self.reports.skipped(known);
                     if let Some(marks) = &self.marks {
@@ -146,7 +148,7 @@ impl Dispatcher {
         info!("the effect feed has ended");
     }
 
-    /// The answers of an entry and, unless they are news no more, its effects.
+    /// Delivers an entry's acks, and its effects unless a reconciliation has already covered them.
     fn deliver(&self, entry: &AppliedEntry, news: bool) {
         self.reports.applied(entry);
         for applied in entry.applied.iter() {
@@ -179,7 +181,7 @@ impl Dispatcher {
     fn effect(&self, effect: &Effect, cause: Cause) {
         match effect {
             Effect::SessionOpened { session, socket, node } => {
-                // Its seat is watched from where it is now.
+                // The session moved to another node, so detach the local socket from its seat.
                 if *node != self.me()
                     && let Some(former) = self.sessions.current(session)
                 {
@@ -265,7 +267,7 @@ impl Dispatcher {
                 held.iter().for_each(|socket| socket.dismiss(Cut::Revoked));
             }
             Effect::NodeCountedOut { node, .. } => {
-                // Their sessions are lost with this node's former life: they come back as new ones.
+                // The sessions were lost with this node's previous incarnation. Clients reconnect with new ones.
                 if *node == self.me() {
                     let known = self.sessions.all_opened();
                     known.iter().for_each(|socket| socket.cut(Cut::CountedOut));
@@ -274,7 +276,8 @@ impl Dispatcher {
         }
     }
 
-    /// Counted once in the cluster: at the battle's home.
+    /// Counts a reconnect or an expired grace period. Only the battle's coordinator does, so that it is counted once
+    /// per cluster.
     fn returned(&self, room: RoomId, in_time: bool) {
         let home = self.cluster.read(|machine, _| machine.room(room).map(|room| room.home));
         if home.value == Some(self.me()) {
@@ -282,8 +285,8 @@ impl Dispatcher {
         }
     }
 
-    /// `matchSuccess`, after everything that the session's last room still has to say: a late
-    /// `roomClosed` would end the new battle in the client's eyes.
+    /// Sends `matchSuccess` after all pending messages of the session's previous room. The client would take a late
+    /// `roomClosed` as the end of the new battle.
     fn matched(
         &self,
         session: &SessionKey,
@@ -310,9 +313,9 @@ impl Dispatcher {
         }
     }
 
-    /// A socket just became its session's current one: if the session has a battle, it is told how things
-    /// stand there and watches from then on. A battle that is over can still be asked about for a while,
-    /// here as on the nodes where it was played.
+    /// Attaches a socket that has just become its session's current one to the session's battle, if any: it receives
+    /// the current state and then all messages. An ended battle stays readable for a while, on this node as on those
+    /// where it was played.
     fn seat(&self, session: &SessionKey, local: &Arc<LocalSocket>) {
         let place = self.cluster.read(|machine, _| reconcile::place(machine, session)).value;
         let Some(Place { room, seat, opponent, name, ended, known, away_ms }) = place else {
@@ -323,7 +326,7 @@ impl Dispatcher {
             self.host.ended(room, Ending { digest, audience: Vec::new(), before: None });
         } else if self.sessions.seated(local, room, seat) {
             if !known {
-                // Perhaps he never heard of it: his node may have died between pairing and telling.
+                // The player may have missed `matchSuccess`, if their node died before sending it.
                 self.matched(session, room, seat, opponent, &name);
             }
             self.open_room(room, alone(seat, local.clone(), true));
@@ -331,7 +334,8 @@ impl Dispatcher {
         }
     }
 
-    /// Tells a session that its opponent is away, for so long at most, or is back; once each.
+    /// Notifies a session that its opponent has disconnected, with the remaining grace period, or has reconnected. Each
+    /// change is sent once.
     fn tell_presence(
         &self,
         session: &SessionKey,
@@ -344,7 +348,7 @@ impl Dispatcher {
         }
     }
 
-    /// The same, behind what the room's worker has been told before.
+    /// Like `tell_presence`, but ordered after the work already queued on the room's worker.
     fn tell_presence_after(
         &self,
         session: &SessionKey,
@@ -357,14 +361,15 @@ impl Dispatcher {
         }
     }
 
-    /// A socket is no longer its session's current one, and watches no longer.
+    /// Detaches a socket that is no longer its session's current one from its seat.
     fn unseat(&self, session: &SessionKey, socket: &SocketId) {
         if let Some((room, seat)) = self.sessions.room(session) {
             self.host.detach(room, seat, socket.clone());
         }
     }
 
-    /// `roomClosed` comes from the replica, behind `BATTLE_END`; where there is none, from here.
+    /// Handles the end of a battle. The replica sends `roomClosed` after `BATTLE_END`; without a replica, it goes
+    /// directly to the sockets collected here.
     fn ended(
         &self,
         room: RoomId,
@@ -380,7 +385,7 @@ impl Dispatcher {
         self.host.ended(room, Ending { digest, audience, before });
     }
 
-    /// The sockets of a new room that are held here.
+    /// Returns the local sockets of a new room's players.
     fn audience(&self, setup: &BattleSetup) -> Sockets {
         setup.players.each_ref().map(|SetupSeat { player, session, .. }| {
             let key = SessionKey { player: *player, session: session.clone() };
@@ -388,8 +393,8 @@ impl Dispatcher {
         })
     }
 
-    /// Builds the replica of a room from the state as it is now. Effects that are still to come are
-    /// in it already; the replica knows them by their numbers.
+    /// Builds a room's replica from the current state. That may include inputs whose effects are still to be delivered;
+    /// the replica recognises those by their numbers.
     fn open_room(&self, room: RoomId, audience: Sockets) {
         let state = self.cluster.read(|machine, _| {
             let room = machine.room(room)?;
@@ -400,7 +405,7 @@ impl Dispatcher {
         }
     }
 
-    /// The battles whose home is here, after a restart.
+    /// Opens the replicas of all live battles that this node coordinates, as needed after a restart.
     fn open_homes(&self) {
         let me = self.me();
         let homes = self.cluster.read(|machine, _| {

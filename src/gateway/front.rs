@@ -1,13 +1,13 @@
-//! Requests to `/socket.io/`, before the socket library has them: where its transports differ from the
-//! existing server's, clients and proxies must not notice.
+//! Intercepts requests to `/socket.io/` before they reach the Socket.IO library, to hide the differences between its
+//! transports and the Node server's from clients and proxies.
 //!
-//! * The library pings in the moment in which a session opens, and whoever wrote a client by hand takes
-//!   that for the answer to his first packet. This ping is answered here; the first one that a client sees comes
-//!   after `pingInterval`.
-//! * The library ends a polling session whose websocket fails, as it does behind many a proxy. So the
-//!   websocket is tried here (`upgrade.rs`), and the library has it once the client has moved to it.
-//! * A poll that its client gives up may have been told something: the session ends, and the client begins another.
-//! * A session that polls has no connection of its own that would be counted. So sessions are counted here.
+//! * The library pings as soon as a session opens, which hand-written clients mistake for the response to their first
+//!   packet. That ping is answered here, so a client sees its first ping after `pingInterval`.
+//! * The library closes a polling session if its WebSocket upgrade fails, which is common behind proxies. So the
+//!   WebSocket is probed here (`upgrade.rs`), and handed to the library only once the client has switched to it.
+//! * A poll that the client aborts may have lost packets, so the session is closed and the client opens a new one.
+//! * A polling session has no connection of its own that counts towards the connection limit, so polling sessions are
+//!   limited here.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -37,30 +37,30 @@ use super::upgrade::{Trial, Upgrades, moved};
 use crate::net::Connection;
 use crate::sockets::cutter::Cutter;
 
-/// Time in which a client must have moved to the websocket that it tries.
+/// Timeout for a client to complete a WebSocket upgrade.
 pub(crate) const UPGRADE_PATIENCE: Duration = Duration::from_secs(10);
-/// Time for the library's first ping, which comes at once.
+/// Timeout for the library's initial ping, which is sent immediately.
 const PING_PATIENCE: Duration = Duration::from_secs(1);
-/// Bytes of an open packet, or of a refusal.
+/// Maximum size of an open packet or an error response, in bytes.
 const ANSWER_BYTES_MAX: usize = 4_096;
 /// Engine.IO packets.
 const PONG: &str = "3";
 const NOOP: &str = "6";
 
-/// The library, and what stands before it.
+/// The Socket.IO library's service, with the state needed to intercept its requests.
 pub(super) struct Front {
     library: SocketIoService<Router>,
     upgrades: Arc<Upgrades>,
     cutter: Cutter,
-    /// For sessions that begin by polling.
+    /// Limits the number of sessions that start with polling.
     places: Arc<Semaphore>,
 }
 
-/// Of one session, until the library forgets the request with which it began.
+/// Permit of one polling session, held until the library drops the session's initial request.
 #[derive(Clone)]
 struct Place(#[expect(dead_code, reason = "held")] Arc<OwnedSemaphorePermit>);
 
-/// What the query says of the transport.
+/// The Engine.IO query parameters.
 #[derive(Deserialize)]
 struct Asked {
     #[serde(rename = "EIO")]
@@ -69,13 +69,13 @@ struct Asked {
     sid: Option<String>,
 }
 
-/// An open packet.
+/// An Engine.IO open packet.
 #[derive(Deserialize)]
 struct Opened {
     sid: String,
 }
 
-/// Answers what is for the library, and passes everything else on.
+/// Middleware that handles requests to `/socket.io/` and passes all others on.
 pub(super) async fn serve(
     State(front): State<Arc<Front>>,
     request: Request,
@@ -91,7 +91,7 @@ pub(super) async fn serve(
     };
     let is_id = |sid: &String| sid.bytes().all(|b| b.is_ascii_alphanumeric() || b"-_".contains(&b));
     match (transport.as_str(), sid, request.method()) {
-        // Refused there, with a reason.
+        // The library rejects these with its own error.
         _ if protocol != "4" => front.library(request).await,
         (_, Some(sid), _) if !is_id(&sid) => front.library(request).await,
         ("websocket", None, _) => front.open_websocket(request),
@@ -103,7 +103,7 @@ pub(super) async fn serve(
 }
 
 impl Front {
-    /// `polling_max`: how many sessions there may be that have begun by polling.
+    /// `polling_max` is the maximum number of sessions that started with polling.
     pub(super) fn new(
         library: SocketIoService<Router>,
         cutter: Cutter,
@@ -119,12 +119,12 @@ impl Front {
         answer.map(Body::new)
     }
 
-    /// Asks the library in the name of a polling session's client.
+    /// Sends a request to the library on behalf of a polling session's client.
     async fn ask(&self, sid: &str, method: Method, packet: &'static str) -> Response {
         let uri = format!("/socket.io/?EIO=4&transport=polling&sid={sid}");
         match Request::builder().method(method).uri(uri).body(Body::from(packet)) {
             Ok(request) => self.library(request).await,
-            // No id of the library's.
+            // An id that is invalid in a URI cannot have come from the library.
             Err(_) => bad_request(),
         }
     }
@@ -137,7 +137,7 @@ impl Front {
         let Ok(body) = to_bytes(body, ANSWER_BYTES_MAX).await else { return bad_request() };
         let opened = body.strip_prefix(b"0").map(serde_json::from_slice::<Opened>);
         if let Some(Ok(Opened { sid })) = opened {
-            // Nothing else can wait for a client that does not know of its session yet.
+            // Only the ping can be pending, because the client does not know its session id yet.
             let ping = timeout(PING_PATIENCE, self.ask(&sid, Method::GET, ""));
             if ping.await.is_ok() {
                 self.ask(&sid, Method::POST, PONG).await;
@@ -152,7 +152,7 @@ impl Front {
         let answer = tokio::select! {
             biased;
             answer = self.library(request) => answer,
-            // The library has given nothing yet, so nothing is lost.
+            // The library has not returned any packets yet, so none are lost.
             () = upgrade.waits_for_polls() => ([(CONTENT_TYPE, "text/plain; charset=UTF-8")], NOOP).into_response(),
         };
         poll.answered();
@@ -173,12 +173,12 @@ impl Front {
         accepted
     }
 
-    /// Accepts a websocket for a session that polls, which goes on until the client has moved.
+    /// Accepts a WebSocket for a polling session. Polling continues until the client completes the upgrade.
     async fn try_websocket(&self, mut request: Request, sid: String) -> Response {
         let Ok(accepted) = create_response_with_body(&request, Body::empty) else {
             return bad_request();
         };
-        // Nothing said: whether there is such a session, and whether it polls.
+        // An empty POST checks whether the session exists and is polling.
         let known = self.ask(&sid, Method::POST, "").await;
         let polls = known.status() == StatusCode::OK;
         if !polls {
@@ -193,7 +193,7 @@ impl Front {
         let (library, request) = (self.library.clone(), unshared(request));
         tokio::spawn(async move {
             let Some(mut stream) = stream(upgrade).await else { return };
-            // A session has one websocket; another one is closed, and the session goes on.
+            // A session has at most one WebSocket. Any other is closed without affecting the session.
             let Some(trial) = trial else { return };
             match timeout(UPGRADE_PATIENCE, moved(&mut stream, &trial)).await {
                 Ok(Ok(heard)) => {
@@ -203,31 +203,31 @@ impl Front {
                     hand_over(library, Staged::moved(stream, heard, trial), request).await;
                 }
                 Ok(Err(error)) => {
-                    debug!(socket.id = sid, %error, "a websocket failed: polling goes on");
+                    debug!(socket.id = sid, %error, "WebSocket upgrade failed: continuing with polling");
                 }
-                Err(_) => debug!(socket.id = sid, "a websocket came to nothing: polling goes on"),
+                Err(_) => debug!(socket.id = sid, "WebSocket upgrade timed out: continuing with polling"),
             }
         });
         accepted
     }
 }
 
-/// The request with which a session begins.
+/// Prepares the initial request of a session.
 fn beginning(request: Request) -> Request {
     let mut request = unshared(request);
     request.extensions_mut().insert(Knocks::default());
     request
 }
 
-/// Address and headers are parts of the buffer that the request was read into: who keeps one of them, as the library does
-/// for as long as a socket is open, keeps all of it. This is the same request with bytes of its own.
+/// Copies the request's URI and headers out of the connection's read buffer. The library keeps them for the life of the
+/// socket, which would otherwise keep the whole buffer alive.
 fn unshared(request: Request) -> Request {
     let (mut parts, body) = request.into_parts();
     let mut headers = HeaderMap::with_capacity(parts.headers.len());
     for (name, value) in &parts.headers {
         let name = HeaderName::from_bytes(name.as_str().as_bytes());
         let value = HeaderValue::from_bytes(value.as_bytes());
-        // What was a header is one again.
+        // Cannot fail: the bytes come from a valid header.
         if let (Ok(name), Ok(value)) = (name, value) {
             headers.append(name, value);
         }
@@ -249,11 +249,11 @@ async fn hand_over(
     request: Request,
 ) {
     if let Err(error) = library.call((stream, request.map(|_| ()))).await {
-        debug!(%error, "the library refused a websocket");
+        debug!(%error, "the Socket.IO library rejected a WebSocket");
     }
 }
 
-/// The library's refusal of a session that it does not have.
+/// Returns whether the body is the library's error for an unknown session.
 fn is_unknown(body: &[u8]) -> bool {
     #[derive(Deserialize)]
     struct Refused {
@@ -262,13 +262,13 @@ fn is_unknown(body: &[u8]) -> bool {
     serde_json::from_slice::<Refused>(body).is_ok_and(|refused| refused.code == "1")
 }
 
-/// As the library refuses what fits no transport.
+/// Returns the same response as the library does for a bad transport request.
 fn bad_request() -> Response {
     let body = r#"{"code":"3","message":"Bad request"}"#;
     (StatusCode::BAD_REQUEST, [(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-/// A poll that is being served. Dropped before it is answered, it ends its session.
+/// Guard for a poll in progress. Closes the session if it is dropped before the poll is answered.
 struct Poll<'a> {
     cutter: &'a Cutter,
     sid: Option<String>,
@@ -283,7 +283,7 @@ impl Poll<'_> {
 impl Drop for Poll<'_> {
     fn drop(&mut self) {
         if let Some(sid) = self.sid.take() {
-            debug!(socket.id = sid, "a poll was given up");
+            debug!(socket.id = sid, "a poll was aborted");
             self.cutter.close_polling(sid);
         }
     }

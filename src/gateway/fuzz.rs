@@ -1,4 +1,4 @@
-//! Whatever a client puts into an event: a typed refusal, or a value that everything behind can take.
+//! Fuzz tests: any event payload is either rejected with a typed error or yields a value that all later stages accept.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, LazyLock};
@@ -24,7 +24,7 @@ use crate::fuzz::{any_json, changed, changes, slipped, slips};
 
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const PET: &str = "pQ7rS8tU9vW0xY1zA2bC3";
-/// Bytes of a refusal's text: three hundred messages of the longest kind.
+/// Maximum size of an error text in bytes: 300 messages of maximum length.
 const REFUSAL_BYTES_MAX: usize = 300 * 512;
 
 static ENGINE: LazyLock<BuiltinEngine> =
@@ -38,7 +38,7 @@ fn event() -> impl Strategy<Value = Event> {
     prop::sample::select(&Event::ALL[..])
 }
 
-/// Pieces of JSON.
+/// JSON fragments used for mutations.
 const BITS: &[&str] = &[
     "[",
     "]",
@@ -71,7 +71,7 @@ fn fresh() -> impl FnMut() -> NanoId {
     }
 }
 
-/// A team is refused with something to read, or is one that queue, log and battle can take.
+/// Checks that a team is either rejected with a readable error or is usable by the queue, the Raft log and a battle.
 fn is_refused_or_a_team(payload: &Value) -> Result<(), TestCaseError> {
     let text = match team::normalize(Some(payload), ann(), &mut fresh()) {
         Ok(text) => text,
@@ -87,8 +87,8 @@ fn is_refused_or_a_team(payload: &Value) -> Result<(), TestCaseError> {
     let read: Team = serde_json::from_str(&text).unwrap();
     prop_assert_eq!(read.id, ann());
     let ids: BTreeSet<NanoId> = read.team.iter().map(|pet| pet.id).collect();
-    prop_assert_eq!(ids.len(), read.team.len(), "two pets with one id");
-    // What is normal stays as it is.
+    prop_assert_eq!(ids.len(), read.team.len(), "two pets have the same id");
+    // Normalisation is idempotent.
     let again = serde_json::from_str(&text).unwrap();
     let again = team::normalize(Some(&again), ann(), &mut fresh());
     prop_assert_eq!(again.as_ref(), Ok(&text));
@@ -121,7 +121,7 @@ fn call(input: u32) -> Call {
     Call { now: LogTime(now), wall: WallTime(now), input }
 }
 
-/// The team against a good one.
+/// Returns a battle setup of the given team against a valid one.
 fn setup(text: &str) -> BattleSetup {
     let opponent: PlayerId = PET.parse().unwrap();
     let good = sample_team(opponent, "opponent", 3);
@@ -149,7 +149,7 @@ fn started() -> Box<dyn Battle> {
     battle
 }
 
-/// A choice is refused, or is one that the log keeps and a battle can judge.
+/// Checks that a choice is either rejected or round-trips through the Raft log and gets a verdict from a battle.
 fn is_refused_or_a_choice(payload: &Value) -> Result<(), TestCaseError> {
     let Ok(choice) = selection::parse(payload, ann()) else { return Ok(()) };
     let text = choice.to_log();
@@ -177,7 +177,7 @@ fn is_refused_or_an_animation(payload: &Value) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// With itself.
+/// Counts the JSON values in `value`, including itself.
 fn values_in(value: &Value) -> usize {
     1 + match value {
         Value::Array(items) => items.iter().map(values_in).sum(),
@@ -223,7 +223,7 @@ proptest! {
                     let (found, sent) = (found.payload.as_ref(), sent.get(1));
                     if team {
                         let read = |payload| team::normalize(payload, ann(), &mut fresh());
-                        prop_assert_eq!(read(found), read(sent), "what was left out was no team's");
+                        prop_assert_eq!(read(found), read(sent), "filtering must not drop team keys");
                     } else {
                         prop_assert_eq!(found, sent);
                     }

@@ -1,9 +1,9 @@
-//! Where battles are watched: a *gallery* is one more replica of a battle, for spectators alone.
+//! Spectator replicas: additional replicas of battles that serve only spectators.
 //!
-//! It is built when the first spectator of a battle comes to this node, and goes with the last. One thread feeds all of
-//! them, a moment after their battles or as much later as the operator wants: so players never wait for somebody who only
-//! looks, and nothing of what spectators do can reach a battle. All spectators of a battle see the same, so it is looked
-//! at and written once for all of them.
+//! A replica is built when a battle's first spectator arrives on this node, and dropped when the last one leaves. One
+//! thread drives all of them, slightly behind their battles or with the delay that the operator has configured. Players
+//! therefore never wait for spectators, and spectators cannot affect a battle. All spectators of a battle share one
+//! view, which is computed and serialised once.
 
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -27,26 +27,27 @@ use crate::battle::view::View;
 use crate::events::Push;
 use crate::sockets::socket::{LocalSocket, Responder};
 
-/// Battles that are watched on one node; another one is refused.
+/// Maximum number of spectated battles per node.
 pub(crate) const GALLERIES_MAX: usize = 200;
-/// Spectators of one battle on one node; another one is refused.
+/// Maximum number of spectators per battle on one node.
 pub(crate) const SPECTATORS_MAX: usize = 200;
-/// How often it is looked what has happened.
+/// Interval between checks for new inputs.
 const STEP: Duration = Duration::from_millis(50);
-/// How long one gallery replays before the others get their turn.
+/// Time slice for which one replica replays before the others get their turn.
 const SLICE: Duration = Duration::from_millis(20);
 
-/// How a battle is seen.
+/// The view that a battle's spectators get.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Sight {
-    /// Through whose eyes.
+    /// The viewer whose visibility rules apply.
     pub(crate) viewer: Viewer,
-    /// How much later than the players, milliseconds.
+    /// Delay relative to the players, in milliseconds.
     pub(crate) delay_ms: u64,
 }
 
 enum Wish {
-    /// `anew`: also for who watches already. Told whether it can be done.
+    /// Adds a spectator, and replies on `told` whether that succeeded. With `anew`, a socket that is already spectating
+    /// gets the state again.
     Watch {
         room: RoomId,
         sight: Sight,
@@ -55,18 +56,18 @@ enum Wish {
         told: Told,
     },
     Leave(SocketId),
-    /// Asks for the state of the battle that this socket watches.
+    /// Requests the state of the battle that the socket is spectating.
     State(Arc<LocalSocket>, Responder),
-    /// The battle's end is recorded. To be said to spectators behind its last message.
+    /// The battle's end is committed. The callback runs after the spectators have received its last message.
     Over(RoomId, Farewell),
 }
 
-/// Something to be said at the end.
+/// Optional callback to run at the end of a battle.
 type Farewell = Option<Box<dyn FnOnce() + Send>>;
 
 type Told = oneshot::Sender<bool>;
 
-/// See the module's text.
+/// Handle to the thread that runs the spectator replicas. The thread is started on first use.
 pub(crate) struct Galleries {
     cluster: Cluster,
     engines: Engines,
@@ -78,28 +79,28 @@ impl Galleries {
         Arc::new(Self { cluster, engines, wishes: Mutex::new(None) })
     }
 
-    /// Lets a socket watch; it first hears how the battle stands. Says whether it can.
+    /// Adds a spectator, who first receives the current state. Returns whether that succeeded.
     pub(super) async fn watch(&self, room: RoomId, sight: Sight, socket: Arc<LocalSocket>) -> bool {
         let (told, heard) = oneshot::channel();
         self.wish(Wish::Watch { room, sight, socket, anew: true, told });
         heard.await.unwrap_or(false)
     }
 
-    /// The same without being asked, for who does not watch yet.
+    /// Adds a spectator without a request from the client, unless the socket is already spectating the battle.
     pub(super) fn invite(&self, room: RoomId, sight: Sight, socket: Arc<LocalSocket>) {
         let (told, _) = oneshot::channel();
         self.wish(Wish::Watch { room, sight, socket, anew: false, told });
     }
 
-    /// This socket watches no longer.
+    /// Removes a spectator.
     pub(super) fn leave(&self, socket: &SocketId) {
-        // Without a thread nobody watches.
+        // If the thread has not started, there are no spectators.
         if let Some(wishes) = &*self.wishes.lock() {
             let _ = wishes.send(Wish::Leave(socket.clone()));
         }
     }
 
-    /// Answers with the state of the battle that this socket watches, or that there is none.
+    /// Acks with the state of the battle that the socket is spectating, or with an error if there is none.
     pub(super) fn state(&self, socket: Arc<LocalSocket>, responder: Responder) {
         match &*self.wishes.lock() {
             Some(wishes) => {
@@ -109,8 +110,8 @@ impl Galleries {
         }
     }
 
-    /// A battle's end is recorded. What is to be said then comes behind the battle's last message, and before the room is
-    /// closed; at once where nobody watches.
+    /// Reports that a battle's end is committed. The callback runs after the battle's last message and before
+    /// `roomClosed`, or immediately if there are no spectators.
     pub(super) fn over(&self, room: RoomId, farewell: Farewell) {
         let wishes = self.wishes.lock().clone();
         match wishes {
@@ -132,7 +133,7 @@ impl Galleries {
             };
             let thread = std::thread::Builder::new().name("galleries".to_owned());
             if let Err(error) = thread.spawn(move || keeper.run(&receiver)) {
-                error!(%error, "nobody can watch battles");
+                error!(%error, "cannot start the spectator thread: spectating is unavailable");
                 return;
             }
             *wishes = Some(sender);
@@ -143,7 +144,7 @@ impl Galleries {
     }
 }
 
-/// The thread that feeds all galleries.
+/// The thread that drives all spectator replicas.
 struct Keeper {
     cluster: Cluster,
     engines: Engines,
@@ -160,7 +161,8 @@ impl Keeper {
                 true => wishes.recv().map_err(|_| RecvTimeoutError::Disconnected),
                 false => wishes.recv_timeout(STEP.saturating_sub(stepped.elapsed())),
             };
-            // Anybody can bring these about, and a look at all battles for each would be all that this thread does.
+            // Any client can trigger these commands, so advancing all replicas after each one could saturate this
+            // thread.
             let can_wait = matches!(wish, Ok(Wish::State(..) | Wish::Leave(_)));
             match wish {
                 Ok(wish) => self.fulfil(wish),
@@ -208,7 +210,7 @@ impl Keeper {
         }
     }
 
-    /// Dropping `told` refuses the spectator.
+    /// Adds a spectator. Dropping `told` without a reply rejects the request.
     fn let_in(
         &mut self,
         room: RoomId,
@@ -223,7 +225,7 @@ impl Keeper {
             let _ = told.send(true);
             return;
         }
-        // Who watches one battle watches no other.
+        // A socket spectates at most one battle.
         self.galleries.values_mut().for_each(|gallery| gallery.leave(socket.id()));
         if !self.galleries.contains_key(&room) && self.galleries.len() < GALLERIES_MAX {
             let opened = Gallery::open(&self.cluster, &self.engines, room, sight);
@@ -240,23 +242,23 @@ impl Keeper {
 struct Gallery {
     replica: Replica,
     sight: Sight,
-    /// What an input has brought, written once for all.
+    /// The messages produced by the current input, serialised once for all spectators.
     said: Arc<Mutex<Vec<Box<RawValue>>>>,
-    /// Inputs whose time has not come.
+    /// Inputs whose delay has not elapsed yet.
     later: VecDeque<NumberedInput>,
-    /// The last one that is known.
+    /// Number of the last input that was fetched.
     last: u32,
-    /// The end is recorded: nothing more will come.
+    /// Whether the end is committed, so that no more inputs will arrive.
     over: bool,
     farewell: Farewell,
     spectators: Vec<Arc<LocalSocket>>,
-    /// Spectators who wait until the replica has caught up.
+    /// Spectators waiting for the replica to catch up.
     arriving: Vec<(Arc<LocalSocket>, Told)>,
-    /// Inputs are due that did not fit into the last slice.
+    /// Whether inputs are due that did not fit into the last time slice.
     is_behind: bool,
 }
 
-/// The first thing that a spectator hears.
+/// The first message that a spectator receives, with the full state.
 #[derive(Serialize)]
 struct Whole<'a> {
     r#type: &'static str,
@@ -264,7 +266,7 @@ struct Whole<'a> {
 }
 
 impl Gallery {
-    /// Starts at the battle's checkpoint, if spectators may see that far already.
+    /// Opens a replica. It starts from the battle's checkpoint if that is older than the spectator delay.
     fn open(cluster: &Cluster, engines: &Engines, room: RoomId, mut sight: Sight) -> Option<Self> {
         let now = cluster.log_time();
         let found = cluster.read(|machine, records| {
@@ -284,7 +286,7 @@ impl Gallery {
         let replica =
             Replica::resume(room, &setup, rule_set.as_ref(), &*engine, checkpoint.as_ref()).ok()?;
         let (said, later, spectators, arriving, farewell) = Default::default();
-        debug!(room.id = %room, ?sight, "a gallery opens");
+        debug!(room.id = %room, ?sight, "opened a spectator replica");
         let last = replica.last_input();
         Some(Self {
             replica,
@@ -313,7 +315,7 @@ impl Gallery {
         self.replica.battle().look(self.sight.viewer)
     }
 
-    /// Sends the current state to those who have arrived. Views are only taken from the first spectator on.
+    /// Sends the current state to the waiting spectators. Views are only computed once there is a spectator.
     fn welcome(&mut self) {
         if self.spectators.is_empty() && !self.arriving.is_empty() {
             let heard = self.said.clone();
@@ -325,12 +327,12 @@ impl Gallery {
         for (socket, told) in std::mem::take(&mut self.arriving) {
             socket.push(Push::BattleEvent, &Whole { r#type: "BATTLE_START", data: &self.look() });
             self.spectators.push(socket);
-            // The asker may have gone.
+            // The caller may have stopped waiting.
             let _ = told.send(true);
         }
     }
 
-    /// Plays what is due by now, and tells it.
+    /// Applies the inputs that are due and sends the resulting messages.
     fn catch_up(&mut self, cluster: &Cluster, room: RoomId) {
         let known = self.last as usize;
         let news = cluster.read(|machine, _| {
@@ -342,7 +344,7 @@ impl Gallery {
                 self.last = inputs.last().map_or(self.last, |input| input.number);
                 self.later.extend(inputs);
             }
-            // It is over, whether anybody has said so or not.
+            // The room is gone, so the battle is over even if no `Over` command has arrived.
             None => self.over = true,
         }
         let (now, began) = (cluster.log_time(), Instant::now());
@@ -353,7 +355,7 @@ impl Gallery {
             if self.is_behind {
                 return;
             }
-            // They are all there and in their order.
+            // Cannot fail: the inputs are contiguous and in order.
             let _ = self.replica.consume(input);
             self.later.pop_front();
             let said = std::mem::take(&mut *self.said.lock());
@@ -365,7 +367,7 @@ impl Gallery {
         self.welcome();
     }
 
-    /// False once there is nothing more to be seen, or nobody to see it.
+    /// Advances the replica. Returns `false` once the battle is over or has no spectators.
     fn go_on(&mut self, cluster: &Cluster, room: RoomId) -> bool {
         self.spectators.retain(|socket| !socket.is_closed());
         if self.spectators.is_empty() && self.arriving.is_empty() {
@@ -385,7 +387,8 @@ impl Gallery {
     }
 }
 
-/// `None` if it panicked, which the log says by itself: rules that fail in one battle end no other's spectators.
+/// Runs `work` and returns `None` if it panics, so that faulty rules in one battle do not affect the spectators of
+/// others. The panic is logged by the panic hook.
 fn survives<T>(work: impl FnOnce() -> T) -> Option<T> {
     catch_unwind(AssertUnwindSafe(work)).ok()
 }

@@ -1,8 +1,8 @@
-//! Room codes are short, since people type them: nobody may try many.
+//! Protects room codes, which are short because people type them, against brute-force guessing.
 //!
-//! Different codes that lead nowhere are counted by where they come from; too many, and for a while that place finds
-//! no room any more that it is not in. Whoever asks for the same one again and again, as a page does whose room is gone,
-//! is no guesser.
+//! Distinct unknown codes are counted per IP address (IPv6: per network). Once a client exceeds the limit, it finds no
+//! rooms other than its own until the window ends. Repeating the same code counts only once, because a client whose
+//! room has closed does that.
 
 use std::collections::{BTreeSet, HashMap};
 use std::net::IpAddr;
@@ -13,13 +13,13 @@ use serverv2_machine::PartyCode;
 
 use crate::net::client::place;
 
-/// Different codes that may lead nowhere in one window.
+/// Maximum number of distinct unknown codes per window.
 pub(crate) const GUESSES_MAX: usize = 30;
 const WINDOW: Duration = Duration::from_secs(600);
-/// Places that are counted; whoever comes beyond that is not, until a window has ended.
+/// Maximum number of tracked addresses. Further addresses are not tracked until a window expires.
 const PLACES_MAX: usize = 50_000;
 
-/// See the module's text. Each node counts for itself.
+/// Failed room code lookups by IP address. Each node counts separately.
 #[derive(Default)]
 pub(super) struct Guesses(Mutex<HashMap<IpAddr, Window>>);
 
@@ -29,7 +29,7 @@ struct Window {
 }
 
 impl Guesses {
-    /// Whether this place has guessed too often.
+    /// Returns whether the address has reached the limit.
     pub(super) fn are_too_many(&self, address: &str) -> bool {
         let Ok(from) = address.parse().map(place) else { return false };
         let windows = self.0.lock();
@@ -37,7 +37,7 @@ impl Guesses {
         window.is_some_and(|window| window.codes.len() >= GUESSES_MAX)
     }
 
-    /// This code has led nowhere.
+    /// Records a lookup of an unknown code.
     pub(super) fn note(&self, address: &str, code: &PartyCode) {
         let Ok(from) = address.parse().map(place) else { return };
         let mut windows = self.0.lock();

@@ -1,9 +1,9 @@
-//! The application's own heartbeat (contract 3.4): a `ping` every 5 s, and a client silent for more
-//! than 10 s is cut. With every second beat a client is told the cluster's counts.
+//! The application-level heartbeat (contract 3.4). Each client gets a `ping` every 5 s, and is disconnected after more
+//! than 10 s without a reply. Every second heartbeat also sends the cluster-wide counts.
 //!
-//! Beats are spread over the period by connection time, and so are the counts that come with them: told
-//! to all clients at one moment, those of a full node would keep everybody's turn waiting meanwhile.
-//! One task beats for all sockets: each has the same period, so whoever is told last is due last.
+//! Heartbeats are spread over the period by connection time, because sending the counts to all clients of a full node
+//! at once would delay every battle. One task serves all sockets. They all have the same period, so a FIFO queue keeps
+//! them ordered by due time.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
@@ -18,35 +18,35 @@ use crate::events::Push;
 use crate::sockets::counters::Cut;
 use crate::sockets::socket::LocalSocket;
 
-/// Time between two beats.
+/// Heartbeat interval.
 const PERIOD: Duration = Duration::from_secs(5);
-/// Silence after which a client is gone, milliseconds.
+/// Time without a reply after which a client is disconnected, in milliseconds.
 pub(crate) const SILENT_MS_MAX: u64 = 10_000;
-/// A check that comes this late says something about this process, not about the client.
+/// If a check is later than this, the process itself has stalled, so the client is not disconnected.
 const LATE_MAX: Duration = Duration::from_secs(1);
-/// Longest time between two looks: a first socket is due later than that.
+/// Maximum sleep between checks. It is shorter than `PERIOD`, so a socket added to an empty queue is not missed.
 const LOOK_PERIOD: Duration = Duration::from_secs(1);
 
-/// The sockets that are told, in the order in which they are due.
+/// The sockets that receive heartbeats, ordered by due time.
 #[derive(Default)]
 pub(super) struct Heartbeat(Mutex<VecDeque<Due>>);
 
 struct Due {
     at: Instant,
-    /// Its connection may be gone by then.
+    /// Weak, because the connection may close before the heartbeat is due.
     socket: Weak<LocalSocket>,
     tells_counts: bool,
 }
 
 impl Heartbeat {
-    /// From here on this socket is told, until it is gone.
+    /// Starts sending heartbeats to a socket until it closes.
     pub(super) fn begin(&self, socket: &Arc<LocalSocket>) {
         self.put(Arc::downgrade(socket), true);
     }
 
     fn put(&self, socket: Weak<LocalSocket>, tells_counts: bool) {
         let mut all = self.0.lock();
-        // Under the lock, so that they stay in order.
+        // Take the time under the lock, so that the queue stays ordered.
         all.push_back(Due { at: Instant::now() + PERIOD, socket, tells_counts });
     }
 
@@ -55,7 +55,7 @@ impl Heartbeat {
         if all.front()?.at > now { None } else { all.pop_front() }
     }
 
-    /// Tells all that are due; gives when the next one is.
+    /// Sends all heartbeats that are due, and returns when the next one is.
     fn beat(&self, cluster: &Cluster) -> Option<Instant> {
         let now = Instant::now();
         let mut counts = None;
@@ -75,7 +75,7 @@ impl Heartbeat {
     }
 }
 
-/// Beats for all sockets until nobody else holds their list.
+/// Sends heartbeats to all sockets until the `Heartbeat` is dropped.
 pub(super) async fn beat(heartbeat: Weak<Heartbeat>, cluster: Cluster) {
     loop {
         let next = match heartbeat.upgrade() {

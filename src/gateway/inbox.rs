@@ -1,9 +1,9 @@
-//! What a client sends, in the order in which it sent it.
+//! A per-socket queue that preserves the order of a client's events.
 //!
-//! The library runs each event's handler in a task of its own, but calls the handler's body in order
-//! of arrival. So the body only puts the event into the socket's bounded inbox; one task per socket
-//! takes them out. Payloads stay raw until then: the library would drop an event whose payload does
-//! not fit a type, without an answer, and a client's page would wait for ever.
+//! The library runs each event's handler in its own task, but calls the handler's body in order of arrival. The body
+//! therefore only pushes the event into the socket's bounded inbox, and one task per socket consumes it. Payloads stay
+//! unparsed until then: the library would silently drop an event whose payload fails to deserialise, and the client
+//! would wait for its ack forever.
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -26,17 +26,18 @@ use crate::sockets::gates::{EventRate, Gate, Gates, Pass, Shared, Who};
 use crate::sockets::socket::Pulse;
 use crate::sockets::wire::RateLimitWarning;
 
-/// Events one socket may have waiting; one more cuts it.
+/// Maximum number of queued events per socket. Beyond that, the socket is disconnected.
 pub(crate) const INBOX_MAX: usize = 64;
-/// How long a question about a battle is held back that can't be looked at yet, as when its player has just come back.
-/// Newer clients leave the battle at a refusal, and wait without limit.
+/// Timeout for a query about a battle that is not available yet, for example just after a reconnect. It is long because
+/// newer clients leave the battle on an error, but wait indefinitely.
 const BATTLE_PATIENCE: Duration = Duration::from_secs(30);
-/// An event counts once for each begun so many bytes, so that large ones can't keep the decoder busy.
+/// An event costs one rate limit token per this many bytes, rounded up, so that large events cannot keep the decoder
+/// busy.
 pub(crate) const BYTES_PER_TOKEN: usize = 128 * 1024;
-/// Of what is served to nobody, as answers to heartbeats and events of unknown names, so many count as one event.
+/// Number of unhandled events, such as `pong` or unknown names, that together cost one token.
 pub(crate) const UNSERVED_PER_TOKEN: u32 = 10;
 
-/// An event's text as it came, `["name", argument…]`.
+/// The raw text of an event, `["name", argument…]`.
 pub(crate) struct Raw(Value);
 
 impl<A: Adapter> FromMessageParts<A> for Raw {
@@ -52,7 +53,7 @@ impl<A: Adapter> FromMessageParts<A> for Raw {
 }
 
 impl Raw {
-    /// What it costs of what its client may send.
+    /// Returns the event's rate limit cost.
     fn tokens(&self) -> f64 {
         self.text().len().div_ceil(BYTES_PER_TOKEN).max(1) as f64
     }
@@ -60,53 +61,53 @@ impl Raw {
     fn text(&self) -> &str {
         match &self.0 {
             Value::Str(text, _) => text.as_str(),
-            // Binary packets are refused by the parser's limit before they get here.
+            // The parser's limit rejects binary packets before they get here.
             Value::Bytes(_) => "",
         }
     }
 }
 
-/// One received event.
+/// A received event.
 pub(crate) struct Inbound {
-    /// Which.
+    /// The event's type.
     pub(crate) event: Event,
-    /// Its text.
+    /// The event's raw text.
     pub(crate) raw: Raw,
-    /// Where the answer goes.
+    /// Sender for the ack.
     pub(crate) ack: AckSender,
-    /// When it came.
+    /// Time of arrival.
     pub(crate) received: Instant,
 }
 
 impl Inbound {
-    /// Until when it must be answered, with whatever is known then.
+    /// Returns the deadline by which the event must be acked, even if its outcome is unknown.
     pub(crate) fn deadline(&self) -> tokio::time::Instant {
         let patience = if self.event.asks_battle() { BATTLE_PATIENCE } else { ANSWER_PATIENCE };
         (self.received + patience).into()
     }
 
-    /// Its text, `["name", argument…]`.
+    /// Returns the raw text, `["name", argument…]`.
     pub(crate) fn text(&self) -> &str {
         self.raw.text()
     }
 }
 
-/// Where event handlers put what they get. Holds nothing that holds the library's socket, or the two
-/// would keep each other alive.
+/// The sending half of an inbox, used by the event handlers. It must not hold a reference to the library's socket,
+/// which would create a reference cycle.
 pub(crate) struct Inlet {
     queue: Arc<Queue>,
     pulse: Arc<Pulse>,
     gate: Mutex<Gate>,
-    /// Of its player and its address, as far as they have limits.
+    /// The rate limiters of the socket's player and IP address, if they have limits.
     shared: Vec<Shared>,
-    /// For events that have a limit of their own.
+    /// Provides the limiters for events that have their own limit.
     gates: Arc<Gates>,
     player: PlayerId,
-    /// Set when the connection is gone.
+    /// Cancelled when the connection closes.
     pub(crate) closed: CancellationToken,
 }
 
-/// What waits. Memory is taken only while something does: most sockets are silent most of the time.
+/// The queue shared by both halves. It frees its buffer when empty, because most sockets are idle most of the time.
 #[derive(Default)]
 struct Queue {
     waiting: Mutex<Waiting>,
@@ -116,11 +117,11 @@ struct Queue {
 #[derive(Default)]
 struct Waiting {
     events: VecDeque<Inbound>,
-    /// One of the two ends is gone.
+    /// Whether either half has been dropped.
     over: bool,
 }
 
-/// Where one task takes them out.
+/// The receiving half of an inbox.
 pub(crate) struct Inbox(Arc<Queue>);
 
 impl Queue {
@@ -143,7 +144,7 @@ impl Drop for Inbox {
 }
 
 impl Inbox {
-    /// The next event; `None` when none will come. Nothing is lost if this is dropped while it waits.
+    /// Returns the next event, or `None` once the inbox is closed and empty. This method is cancel safe.
     pub(crate) async fn recv(&mut self) -> Option<Inbound> {
         loop {
             {
@@ -158,24 +159,24 @@ impl Inbox {
                     return None;
                 }
             }
-            // What comes between the look and this is remembered by `Notify`.
+            // `Notify` stores a notification that arrives between the check above and this wait.
             self.0.changed.notified().await;
         }
     }
 }
 
-/// What became of an event at the door.
+/// The result of offering an event to the inbox.
 pub(crate) enum Admission {
-    /// It waits in the inbox.
+    /// The event was queued.
     Queued,
-    /// Too many at once: to be refused.
+    /// The event exceeds the rate limit and must be rejected.
     Refused(Inbound),
-    /// Too many for too long: the socket is to be cut.
+    /// The client keeps exceeding its limits and must be disconnected.
     Flood,
 }
 
 impl Inlet {
-    /// An inlet and its inbox.
+    /// Creates both halves of an inbox.
     pub(crate) fn new(
         pulse: Arc<Pulse>,
         rate: EventRate,
@@ -191,12 +192,12 @@ impl Inlet {
         (Self { queue, pulse, gate, shared, gates, player, closed }, inbox)
     }
 
-    /// The client answered a heartbeat.
+    /// Records the client's reply to a heartbeat.
     pub(crate) fn pong(&self) {
         self.pulse.beat();
     }
 
-    /// What is refused at one gate costs nothing at the next.
+    /// Charges each rate limiter in turn. An event that one limiter rejects is not charged to the later ones.
     fn pass(&self, event: Option<Event>, tokens: f64, warn: impl Fn(RateLimitWarning)) -> Pass {
         let now = Instant::now();
         let of_event = event.and_then(|event| self.gates.of(Who::Event(self.player, event)));
@@ -212,12 +213,13 @@ impl Inlet {
         Pass::Free
     }
 
-    /// Something came that nobody serves; false if it was too much for too long.
+    /// Charges the rate limiters for an event that is not handled. Returns `false` if the socket must be disconnected
+    /// for flooding.
     pub(crate) fn ignore(&self, raw: &Raw, warn: impl Fn(RateLimitWarning)) -> bool {
         self.pass(None, raw.tokens() / f64::from(UNSERVED_PER_TOKEN), warn) != Pass::Flood
     }
 
-    /// An event came.
+    /// Applies the rate limits to an event and queues it.
     pub(crate) fn admit(&self, inbound: Inbound, warn: impl Fn(RateLimitWarning)) -> Admission {
         match self.pass(Some(inbound.event), inbound.raw.tokens(), warn) {
             Pass::Free | Pass::Warned(_) => {

@@ -18,7 +18,7 @@ use crate::events::Event;
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{Refusal, Status};
 
-/// How long a battle that is being left may take to end before the ticket is made all the same.
+/// How long to wait for an abandoned battle to end before creating the ticket anyway.
 const ABANDON_PATIENCE: Duration = Duration::from_secs(3);
 
 impl Gateway {
@@ -50,8 +50,8 @@ impl Gateway {
         self.commit(command, asked, answer).await;
     }
 
-    /// A session that has inherited a battle it does not know of leaves it first: `BATTLE_END` and
-    /// `roomClosed` are sent, then the ticket is made. For all other sessions this does nothing.
+    /// Abandons a battle that the session inherited but does not know about, so that `BATTLE_END` and `roomClosed` are
+    /// sent before the ticket is created. Does nothing for other sessions.
     async fn abandon_inherited_battle(&self, socket: &LocalSocket, deadline: Instant) {
         let player = socket.session.player;
         if !self.cluster.read(|machine, _| machine.has_live_seat(player)).value {
@@ -59,17 +59,17 @@ impl Gateway {
         }
         let command = AbandonBattle { session: socket.session.clone(), socket: socket.id.clone() };
         let abandoning = timeout_at(deadline, self.cluster.propose(command, None));
-        // Refused or unanswered: the join that follows decides by itself.
+        // If this is rejected or times out, proceed: the join has its own checks.
         if let Ok(Ok(committed)) = abandoning.await
             && let Abandoned { room: Some(room) } = committed.reply
         {
-            // Too slow: the ticket waits in the queue until the seat is free.
+            // On timeout, the ticket waits in the queue until the seat is free.
             let patience = deadline.min(Instant::now() + ABANDON_PATIENCE);
             let _ = timeout_at(patience, self.closed(room)).await;
         }
     }
 
-    /// Waits until the room's end is recorded and everyone here has been told.
+    /// Waits until the room's end is committed and all local sockets have been notified.
     async fn closed(&self, room: RoomId) {
         let mut delivered = self.delivered.clone();
         while self
@@ -106,7 +106,8 @@ fn refuse(responder: Responder, failure: &Failure) {
     }
 }
 
-/// The contract knows one text for every failure to store an entry; which it was, the log says.
+/// Maps a rejection to an error ack. The contract has a single text for all failures to enqueue, so the actual cause is
+/// logged.
 fn refusal(event: Event, rejection: &Rejection) -> Refusal {
     debug!(event = event.name(), %rejection, "refused");
     match event {

@@ -1,8 +1,8 @@
-//! Private rooms (contract 3.11): clients' events become commands about parties.
+//! Handlers for private room events (contract 3.11), which turn them into commands.
 //!
-//! Everybody is told what has happened before the one who asked for it is answered: pages rely on that. So an answer
-//! waits until this node has delivered what follows from its command; and nobody reads of a room what its members here
-//! have not been told.
+//! Clients rely on all members being notified of a change before its requester is acked. An ack therefore waits until
+//! this node has delivered the command's effects, and a read never returns a room state that the local members have not
+//! been notified of.
 
 mod config;
 pub(super) mod former;
@@ -32,13 +32,13 @@ use crate::sockets::parties::{PartyEvent, PartyInfo, SessionInfo, battle_mode};
 use crate::sockets::socket::{LocalSocket, Responder};
 use crate::sockets::wire::{Refusal, Status};
 
-/// How often a change is tried whose rules have changed meanwhile.
+/// Maximum number of attempts for a change if the rules keep changing concurrently.
 const TRIES: usize = 3;
-/// Bytes of one signal from browser to browser.
+/// Maximum size of a peer signal, in bytes.
 pub(crate) const SIGNAL_BYTES_MAX: usize = 48 * 1024;
 
 impl Gateway {
-    /// Serves an event about private rooms.
+    /// Handles a private room event.
     pub(super) async fn serve_party(&self, asked: Asked) {
         match asked.responder.event() {
             Event::GetPrivateRoomInfo => self.party_info(asked).await,
@@ -59,13 +59,13 @@ impl Gateway {
             match self.commit_told(&asked, command).await {
                 Ok(reply) => {
                     self.answer_party(asked.responder, &reply);
-                    // The recheck after an activation may have come before this change.
+                    // If a pack was activated meanwhile, its recheck may have run before this change.
                     if pack != active_pack() {
                         self.recheck_player(&asked.socket.session).await;
                     }
                     return;
                 }
-                // Checked by other rules than are in force by now: once more.
+                // The change was validated against rules that have since changed, so retry.
                 Err(ProposeError::Rejected(Rejection::Party(PartyRefusal::OtherRules))) => {}
                 Err(ProposeError::Rejected(rejection)) => {
                     return asked.responder.refuse(refusal(event, &rejection));
@@ -77,7 +77,7 @@ impl Gateway {
         asked.responder.refuse(refusal(event, &PartyRefusal::OtherRules.into()));
     }
 
-    /// What is to be proposed, or why it makes no sense.
+    /// Validates an event and builds the command to propose.
     async fn party_command(&self, event: Event, asked: &Asked) -> Result<Command, Refusal> {
         let (socket, payload) = (&asked.socket, asked.payload());
         let session = socket.session.clone();
@@ -175,7 +175,7 @@ impl Gateway {
         party.ok_or_else(|| refusal(event, &PartyRefusal::NotIn.into()))
     }
 
-    /// Proposes a command, and waits until everybody here has been told what follows from it.
+    /// Proposes a command and waits until its effects have been delivered to the local sockets.
     async fn commit_told(&self, asked: &Asked, command: Command) -> Result<Reply, ProposeError> {
         let (request, key) = (self.cluster.next_request(), asked.key.clone());
         let committed = self.cluster.submit_by(asked.deadline, request, command, key).await?;
@@ -184,14 +184,14 @@ impl Gateway {
         Ok(reply)
     }
 
-    /// Waits until this node's sockets have been told everything up to this index, or for as long as it makes sense.
+    /// Waits, with a timeout, until everything up to `index` has been delivered to the local sockets.
     async fn delivered_up_to(&self, index: u64) {
         let mut delivered = self.delivered.clone();
         let seen = delivered.wait_for(|delivered| *delivered >= index);
         let _ = timeout(ANSWER_TIMEOUT, seen).await;
     }
 
-    /// What a change, or the retry of one, came to.
+    /// Sends the ack for a change or its retry.
     pub(super) fn answer_party(&self, responder: Responder, reply: &Reply) {
         let status = |status: &'static str| Status::of(status);
         match (responder.event(), reply) {
@@ -234,7 +234,7 @@ impl Gateway {
             return asked.responder.refuse(unknown());
         };
         let found = self.cluster.read(|machine, _| machine.party(&code).cloned());
-        // A page takes this answer for news, too: it must not come before what it has been told.
+        // Clients treat this ack as an update, so it must not overtake earlier notifications.
         self.delivered_up_to(found.index).await;
         let address = &asked.socket.address;
         match found.value {
@@ -244,7 +244,7 @@ impl Gateway {
             Some(party) if !self.guesses.are_too_many(address) => {
                 asked.responder.success(PartyInfo::of(&party, None));
             }
-            // Told that there is none, a page asks on for ever; told of nothing, it forgets the room.
+            // After an error a client keeps polling forever; after null it forgets the room.
             None if self.former.was_in(session.player, &code) => {
                 asked.responder.success(Json::Null);
             }
@@ -255,7 +255,8 @@ impl Gateway {
         }
     }
 
-    /// The session's own room, or that of a lost session of the same player, whose place it takes.
+    /// Acks with the session's room. If a disconnected session of the same player is in a room, this session takes its
+    /// place.
     async fn current_party(&self, asked: Asked) {
         let session = asked.socket.session.clone();
         let look = || {
@@ -268,7 +269,7 @@ impl Gateway {
         if let (None, true) = &found.value {
             let change = PartyChange::Return;
             let command = ChangeParty { session: session.clone(), change }.into();
-            // Refused: the room is somebody else's, as far as anybody can tell.
+            // If this is rejected, the place presumably still belongs to the other session.
             if self.commit_told(&asked, command).await.is_ok() {
                 found = look();
             }
@@ -278,7 +279,7 @@ impl Gateway {
         asked.responder.success(party.as_ref().map(|party| PartyInfo::of(party, Some(&session))));
     }
 
-    /// Carries a word from one browser to another, without looking inside.
+    /// Relays a peer signal to another browser without inspecting it.
     async fn signal(&self, asked: Asked) {
         let event = asked.responder.event();
         let party = match self.own_party(event, &asked.socket.session) {
@@ -323,7 +324,7 @@ impl Gateway {
     }
 }
 
-/// As players type it: small letters and blanks, too.
+/// Parses a room code as players type it, ignoring case and surrounding whitespace.
 fn room_code(payload: &Json) -> Option<PartyCode> {
     payload.get("roomCode")?.as_str()?.trim().to_ascii_uppercase().parse().ok()
 }

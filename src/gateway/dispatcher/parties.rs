@@ -1,4 +1,4 @@
-//! What private rooms' members hear: the news, and then the room as it is.
+//! Notifies the members of a private room of a change: first the events, then the room's current state.
 
 use serverv2_machine::{PartyChanged, PartyNews, SessionKey};
 
@@ -8,7 +8,7 @@ use crate::gateway::spectators;
 use crate::sockets::parties::told;
 use crate::sockets::sessions::LocalSessions;
 
-/// Who has just seen the end of a battle, each in his own way.
+/// The group of members to notify. Players and spectators see the end of a battle at different times.
 #[derive(Clone, Copy)]
 pub(super) enum Role {
     Player,
@@ -16,7 +16,7 @@ pub(super) enum Role {
 }
 
 impl Dispatcher {
-    /// Tells those who are connected here.
+    /// Notifies the members who are connected to this node.
     pub(super) fn tell_party(&self, changed: &PartyChanged) {
         self.former.follow(changed);
         let members = changed.party.members().map(|member| &member.session);
@@ -27,8 +27,8 @@ impl Dispatcher {
         }
     }
 
-    /// The same for later, and for some of them: a battle's last message comes first. The room may have changed by then,
-    /// which its members were told at once: so they hear of it as it is when this is said.
+    /// Returns a callback that notifies the members with the given role later, after the battle's last message. It
+    /// sends the room's state at that time, because the members may already have been notified of later changes.
     pub(super) fn telling_party(
         &self,
         changed: &PartyChanged,
@@ -37,10 +37,10 @@ impl Dispatcher {
         let (cluster, sessions) = (self.cluster.clone(), self.sessions.clone());
         let changed = changed.clone();
         Box::new(move || {
-            // What is said in here stands before all that the log says next.
+            // Send while reading the state machine, so that these events precede those of any later entry.
             cluster.read(|machine, _| {
                 let party = machine.party(&changed.party.code);
-                // Of a closed room there is nothing more to say.
+                // Nothing is sent if the room has been closed.
                 let Some(party) = party.filter(|party| party.id == changed.party.id) else {
                     return;
                 };

@@ -1,8 +1,8 @@
-//! After a gap in the effect feed: what the state says about each socket held here is told to it.
+//! Reconciles this node's sockets with the state machine after a gap in the effect feed.
 //!
-//! Everything is read in one look. Effects up to its index are contained in it and not delivered any
-//! more, so nobody hears anything twice; whatever of them concerns a socket is made up for here.
-//! Battles catch up by the numbers of their inputs (`battle/host/worker.rs`).
+//! The state is read once, atomically. Effects up to that index are reflected in it and are no longer delivered, so
+//! nothing is sent twice. Any of them that concern a socket are replaced by the notifications sent here. Battles catch
+//! up by input number (`battle/host/worker.rs`).
 
 use std::sync::Arc;
 
@@ -17,43 +17,43 @@ use crate::battle::host::Ending;
 use crate::sockets::counters::Cut;
 use crate::sockets::socket::LocalSocket;
 
-/// Where a session sits, as its socket must know it.
+/// A session's room and seat, with the details that its socket needs.
 pub(super) struct Place {
     pub(super) room: RoomId,
     pub(super) seat: Seat,
     pub(super) opponent: PlayerId,
     pub(super) name: Arc<str>,
-    /// The end, and the digest of a battle that was not aborted.
+    /// `Some` if the battle has ended, with its digest unless it was aborted.
     pub(super) ended: Option<Option<Digest>>,
-    /// The player has been ready, so he has been told of this room.
+    /// Whether the player has sent `ready`, which proves that they know about this room.
     pub(super) known: bool,
-    /// For how long the opponent may stay away, milliseconds; `None` if he is not.
+    /// The opponent's remaining grace period in milliseconds, or `None` if the opponent is connected.
     pub(super) away_ms: Option<u64>,
 }
 
-/// What became of a socket.
+/// The status of a socket according to the state machine.
 enum Standing {
-    /// It is its session's current one.
+    /// The socket is its session's current one.
     Current(Option<Place>),
-    /// A newer one is.
+    /// A newer socket has replaced it.
     Replaced,
-    /// There is no such session.
+    /// The session does not exist.
     Gone,
 }
 
-/// The state, as far as this node's sockets are concerned.
+/// The part of the state that concerns this node's sockets.
 struct Look {
     answers: Vec<(RequestId, Result<Reply, Rejection>)>,
-    /// With each socket whether it was the current one before the gap.
+    /// Each socket, whether it was its session's current one before the gap, and its status now.
     sockets: Vec<(Arc<LocalSocket>, bool, Standing)>,
 }
 
 impl Dispatcher {
-    /// Makes up for all effects up to the index that it returns.
+    /// Reconciles all sockets and returns the log index up to which effects are now covered.
     pub(super) fn reconcile(&self) -> u64 {
         let look = self.cluster.read(|machine, _| self.look(machine));
         let Look { answers, sockets } = look.value;
-        // As always: first what was asked for, then what follows from it.
+        // As in normal delivery, acks come before effects.
         for (request, outcome) in answers {
             if let Some(answer) = self.acks.take(request) {
                 answer(outcome.map_err(Failure::Rejected));
@@ -75,7 +75,8 @@ impl Dispatcher {
                 self.sessions.closed(&socket.session, &socket.id);
             }
             if matches!(standing, Standing::Gone) && self.sessions.is_opened(&socket) {
-                // It was ended, or lost with this node's former life. Who is still welcome comes back.
+                // The session was ended, or lost with this node's previous incarnation. Clients that are still allowed
+                // will reconnect.
                 socket.cut(Cut::CountedOut);
             }
         }
@@ -83,7 +84,8 @@ impl Dispatcher {
         look.index
     }
 
-    /// While nothing is applied: a socket is held here before its session can be in the state.
+    /// Takes the snapshot. Nothing is applied meanwhile, and a socket is registered before its session can be in the
+    /// state, so none is missed.
     fn look(&self, machine: &Machine) -> Look {
         let answered = |request: RequestId| Some((request, machine.answered(request)?.clone()));
         let standing = |(socket, was_current): (Arc<LocalSocket>, bool)| {
@@ -96,22 +98,22 @@ impl Dispatcher {
         }
     }
 
-    /// A socket is its session's current one, perhaps since the gap.
+    /// Reconciles a socket that is its session's current one, and may have become so during the gap.
     fn stays(&self, socket: &Arc<LocalSocket>, was_current: bool, place: Option<Place>) {
         let session = &socket.session;
         self.sessions.opened(session, &socket.id);
         let Some(Place { room, seat, opponent, name, ended, known, away_ms }) = place else {
             return;
         };
-        // Who came back in the gap to the end of a battle knows of it.
+        // A player who reconnected during the gap to a battle that has ended is not sent `matchSuccess`.
         let untold = !known && !self.sessions.is_told(session, room);
         let untold = untold && (was_current || ended.is_none());
-        debug!(room.id = %room, %seat, was_current, untold, "a seat after the gap");
+        debug!(room.id = %room, %seat, was_current, untold, "reconciling a seat after a feed gap");
         if untold {
             self.matched(session, room, seat, opponent, &name);
         }
         self.sessions.seated(socket, room, seat);
-        // Else it watches already, if it is to hear of the end.
+        // Otherwise the socket is already attached if it needs to receive the ending.
         let watches = untold || ended.is_none();
         let watcher = || alone(seat, socket.clone(), !was_current);
         self.open_room(room, if watches { watcher() } else { NOBODY });
@@ -123,7 +125,7 @@ impl Dispatcher {
         }
     }
 
-    /// Those whose token was revoked in what was skipped.
+    /// Disconnects sockets whose token was revoked during the gap.
     fn dismiss_revoked(&self) {
         let held = self.sessions.with_token(|_| true);
         let revoked = self.cluster.read(|machine, _| {
@@ -146,7 +148,7 @@ fn standing(machine: &Machine, socket: &LocalSocket, me: NodeId) -> Standing {
     }
 }
 
-/// Where a session sits: its live battle, else the newest that ended.
+/// Returns a session's seat in its live battle, or else in its most recently ended one.
 pub(super) fn place(machine: &Machine, session: &SessionKey) -> Option<Place> {
     let (id, seat) = machine.seat_of(session)?;
     let room = machine.room(id)?;

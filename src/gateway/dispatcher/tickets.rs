@@ -1,4 +1,4 @@
-//! Tells a player that their ticket was dropped because it does not fit a newly activated pack.
+//! Notifies a player that their ticket was dropped because it is not valid with a newly activated pack.
 
 use serverv2_machine::{RoomId, SessionKey};
 
@@ -12,8 +12,8 @@ impl Dispatcher {
     pub(super) fn tell_refused(&self, session: &SessionKey, reason: &str) {
         let Some(local) = self.sessions.current(session) else { return };
         recheck::tell_refused(&local, reason);
-        // The existing web client doesn't listen to the error: only a closed room ends its search. That would also end a
-        // running battle in its eyes, whose own closing ends the search anyway.
+        // The legacy web client ignores the error, and only stops searching on `roomClosed`. Skip that during a battle:
+        // the client would take it as the end of the battle, whose own `roomClosed` stops the search anyway.
         if self.cluster.read(|machine, _| machine.live_seat_of(session).is_none()).value {
             local.push(Push::RoomClosed, &RoomClosed { room_id: RoomId(random::nano_id()) });
         }

@@ -1,4 +1,4 @@
-//! How a private room is to play, in its clients' words.
+//! Parses a private room's configuration from a client payload.
 
 use std::sync::Arc;
 
@@ -10,10 +10,10 @@ use super::refusals;
 use crate::auth::{CodeKey, passwords};
 use crate::sockets::wire::Refusal;
 
-/// How browsers may reach each other.
+/// The supported peer-to-peer transports.
 const TRANSPORTS: [&str; 4] = ["auto", "webrtc", "webtransport", "relay"];
 
-/// What a client has said; what is missing stays as it is.
+/// The configuration sent by a client. Missing fields keep their current values.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct Wanted {
@@ -35,12 +35,12 @@ impl Wanted {
         Self::deserialize(payload).map_err(|error| refusals::bad_config(error.to_string()))
     }
 
-    /// Whether it names a rule set, be it the same one.
+    /// Returns whether a rule set is given, even if it is the current one.
     pub(super) fn names_rules(&self) -> bool {
         self.rule_set_id.is_some()
     }
 
-    /// All of it. `before`: of a room that is there.
+    /// Builds the full configuration. `before` is the current configuration if the room already exists.
     pub(super) fn config(
         self,
         before: Option<&PartyConfig>,
@@ -75,7 +75,7 @@ impl Wanted {
             let wanted = wanted.map(|lock| Arc::from(Json::Object(lock).to_string()));
             wanted.or_else(|| known.cloned().flatten())
         };
-        // The server plays unless the browsers want to: what they would need, few homes' networks let through.
+        // Default to running the battle on the server, because few home networks allow peer-to-peer connections.
         let is_among_peers = match self.battle_mode.as_deref() {
             None => before.is_some_and(|it| it.is_among_peers),
             Some("p2p") => true,
@@ -120,7 +120,7 @@ mod tests {
         let error = config(&json!({"isPrivate": true}), None).unwrap_err();
         assert_eq!((error.code, &*error.details), ("INVALID_CONFIG", "私密房间必须设置密码"));
         let room = config(&json!({"isPrivate": true, "password": "x"}), None).unwrap();
-        // The page leaves an empty field out.
+        // The client omits an empty password field.
         let again = config(&json!({"isPrivate": true, "ruleSetId": "a"}), Some(&room)).unwrap();
         assert_eq!(again.password, room.password);
         assert!(config(&json!({"isPrivate": true, "password": ""}), Some(&room)).is_err());
