@@ -1,9 +1,9 @@
-//! How long a command takes from `submit` to its answer, on a cluster of one in a temporary folder.
+//! Benchmarks the latency of a command from `submit` to its reply, on a single-node cluster in a temporary directory.
 //!
 //! `cargo bench -p serverv2-raft --bench latency`
 //!
-//! Prints commands per second, median and 99th percentile for 1, 64 and 1024 callers, and how many
-//! commands shared an entry. The disk decides most of it: the folder is where `TMPDIR` points.
+//! Prints commands per second, the median and 99th percentile, and commands per entry, for 1, 64 and 1024 callers. The
+//! directory is created in `TMPDIR`, whose disk dominates the results.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

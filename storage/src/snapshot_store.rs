@@ -1,11 +1,11 @@
-//! The snapshots of one node: at most one is valid, and a small file names it.
+//! A node's snapshot store. At most one snapshot is valid, and the file `current` names it.
 //!
-//! Saving writes a temporary file, syncs it, gives it its name, syncs the folder, and only then
-//! points `current` to it; the one before is removed last. So whenever the power goes, `current`
-//! names a complete file. Files that it does not name are leftovers and are removed at the start.
+//! Saving writes a temporary file, syncs it, renames it, syncs the directory, and only then updates `current`. The
+//! previous snapshot is removed last. So after a power loss at any point, `current` names a complete file. All other
+//! files are leftovers, and are removed at startup.
 //!
-//! Positions only grow: of two that are saved at the same time (one built here, one received), the
-//! later one stays, whichever finishes last.
+//! The position never decreases. If two snapshots are saved concurrently (one built locally, one received), the one
+//! with the higher position is kept, whichever finishes last.
 
 use std::fs::{self, File};
 use std::io::{BufWriter, Read};
@@ -24,22 +24,22 @@ const CURRENT_BYTES_MAX: u64 = 4096;
 struct Current {
     file: Option<SnapshotFile>,
     position: u64,
-    /// Goes into the next file's name, so that no name is used twice.
+    /// Sequence number for the next file name, so that no name is reused.
     number: u64,
 }
 
-/// The folder of snapshots.
+/// The snapshots directory.
 pub struct SnapshotStore {
     path: PathBuf,
     folder: FolderId,
-    /// Held while a snapshot gets its name; not while its bytes are written.
+    /// Held while a snapshot is published, but not while its contents are written.
     naming: Mutex<()>,
-    /// Never held while a disk is waited for: consensus asks what is current.
+    /// Never held during disk I/O, because Raft reads the current snapshot.
     current: Mutex<Current>,
 }
 
 impl SnapshotStore {
-    /// Opens the snapshots of a folder and removes leftovers.
+    /// Opens a data directory's snapshots and removes leftover files.
     pub fn open(folder: &Folder) -> Result<Self, StorageError> {
         let path = folder.snapshots_path();
         files::create_folder(&path)?;
@@ -47,7 +47,7 @@ impl SnapshotStore {
             None => Current { file: None, position: 0, number: 1 },
             Some(bytes) => {
                 let (name, position, number) = parse_current(&bytes).ok_or_else(|| {
-                    StorageError::Corrupt("the name of the current snapshot can't be read".into())
+                    StorageError::Corrupt("the pointer to the current snapshot is unreadable".into())
                 })?;
                 let file = open_file(folder.id(), &path, &name)?;
                 Current { file: Some(file), position, number: number + 1 }
@@ -59,13 +59,13 @@ impl SnapshotStore {
         Ok(store)
     }
 
-    /// The newest snapshot.
+    /// Returns the newest snapshot.
     pub fn current(&self) -> Option<SnapshotFile> {
         self.current.lock().file.clone()
     }
 
-    /// Saves a snapshot durably and makes it the current one, unless a later one got there first;
-    /// returns the one that is current then. Blocks on the disk.
+    /// Saves a snapshot durably and makes it current, unless a later one already is. Returns the current snapshot.
+    /// Blocks on disk I/O.
     pub fn save(
         &self,
         position: u64,
@@ -75,8 +75,8 @@ impl SnapshotStore {
         self.publish(&self.prepare(meta, body)?, position)
     }
 
-    /// Saves a snapshot durably without making it the current one: that is for [`Self::publish`].
-    /// Forgotten, it is gone at the next start. Blocks on the disk.
+    /// Saves a snapshot durably without making it current, which [`Self::publish`] does. If it is never published, it
+    /// is removed at the next start. Blocks on disk I/O.
     pub fn prepare(&self, meta: &[u8], body: impl Read) -> Result<SnapshotFile, StorageError> {
         let number = {
             let mut current = self.current.lock();
@@ -98,14 +98,14 @@ impl SnapshotStore {
                 open_file(self.folder, &self.path, &name)
             });
         if written.is_err() {
-            // Whatever went wrong, the next start removes it at the latest.
+            // Best effort: the next start removes the file otherwise.
             let _ = fs::remove_file(&temporary);
         }
         written
     }
 
-    /// Makes a prepared snapshot the current one, unless a later one got there first; returns the one
-    /// that is current then. Blocks on the disk.
+    /// Makes a prepared snapshot current, unless a later one already is. Returns the current snapshot. Blocks on disk
+    /// I/O.
     pub fn publish(
         &self,
         prepared: &SnapshotFile,
@@ -114,7 +114,7 @@ impl SnapshotStore {
         let temporary = self.path.join(&*prepared.name);
         let number = prepared.name.strip_suffix(".tmp").and_then(|number| number.parse().ok());
         let number: u64 = number
-            .ok_or_else(|| StorageError::Stopped(format!("{} is published", prepared.name)))?;
+            .ok_or_else(|| StorageError::Stopped(format!("{} is already published", prepared.name)))?;
         let _naming = self.naming.lock();
         if let Some(file) = self.current().filter(|_| self.position() > position) {
             fs::remove_file(&temporary).map_err(StorageError::io("remove", &temporary))?;
@@ -138,12 +138,12 @@ impl SnapshotStore {
         Ok(file)
     }
 
-    /// Whether a file was prepared here and not published yet.
+    /// Returns whether a file was prepared by this store and is not yet published.
     pub fn is_prepared(&self, file: &SnapshotFile) -> bool {
         *file.folder == *self.path && file.name.ends_with(".tmp")
     }
 
-    /// The newest snapshot's position; 0 without one.
+    /// Returns the position of the newest snapshot, or 0 if there is none.
     pub fn position(&self) -> u64 {
         self.current.lock().position
     }
@@ -268,7 +268,7 @@ mod tests {
             fs::write(&path, &changed).unwrap();
             assert!(matches!(served(), Err(StorageError::Corrupt(_))), "changed at {at}");
             fs::write(&path, &whole[..at]).unwrap();
-            assert!(matches!(served(), Err(StorageError::Corrupt(_))), "cut at {at}");
+            assert!(matches!(served(), Err(StorageError::Corrupt(_))), "truncated at {at}");
         }
         fs::write(&path, [&whole[..], b"x"].concat()).unwrap();
         assert!(matches!(served(), Err(StorageError::Corrupt(_))), "continued");

@@ -1,11 +1,11 @@
-//! A table of a database: a tree of sled's whose panics are errors.
+//! A database table: a sled tree whose panics are converted to errors.
 //!
-//! sled checks what it finds on the disk with assertions in some places, when it opens its file and when it comes to
-//! a page that it did not need before. A panic there is damage, said politely. It also panics on some writes that a
-//! disk refuses, where nothing is damaged: a panic while it writes says only that it has stopped, and if the bytes
-//! are the cause after all, the next start finds that.
+//! sled validates some on-disk data with assertions, when it opens its file and when it first loads a page. A panic
+//! during a read is therefore reported as corruption. sled also panics on some failed disk writes, where nothing is
+//! corrupt. A panic during a write therefore only reports that the store has stopped. If corruption was the cause after
+//! all, the next start detects it.
 
-#![expect(clippy::disallowed_types, reason = "this is what the rule tells to use")]
+#![expect(clippy::disallowed_types, reason = "this is the wrapper that the lint recommends")]
 
 use std::ops::RangeBounds;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -14,17 +14,17 @@ use sled::{IVec, Tree};
 
 use crate::error::StorageError;
 
-/// A key and what is under it.
+/// A key and its value.
 pub(crate) type Pair = (IVec, IVec);
 
-/// What a database is for, as its errors say it.
+/// The purpose of a database, for error messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Of {
     Log,
     Records,
 }
 
-/// Clones share it.
+/// A table. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Table {
     tree: Tree,
@@ -52,23 +52,23 @@ impl Table {
         self.of.writing(|| self.tree.remove(key).map(drop))
     }
 
-    /// In the order of the keys, or from the end on against it.
+    /// Iterates over a range in key order. The iterator can be reversed.
     pub(crate) fn range<K: AsRef<[u8]>>(&self, range: impl RangeBounds<K>) -> Pairs {
         Pairs { iter: Some(self.tree.range(range)), of: self.of }
     }
 
-    /// All whose keys begin with these bytes.
+    /// Iterates over the pairs whose keys start with this prefix.
     pub(crate) fn prefix(&self, prefix: impl AsRef<[u8]>) -> Pairs {
         Pairs { iter: Some(self.tree.scan_prefix(prefix)), of: self.of }
     }
 
-    /// All of it.
+    /// Iterates over all pairs.
     pub(crate) fn iter(&self) -> Pairs {
         Pairs { iter: Some(self.tree.iter()), of: self.of }
     }
 }
 
-/// Some of a table. Ends with the first error.
+/// An iterator over part of a table. Ends after the first error.
 pub(crate) struct Pairs {
     iter: Option<sled::Iter>,
     of: Of,
@@ -88,14 +88,14 @@ impl Pairs {
     }
 }
 
-/// The keys alone.
+/// Collects the keys.
 pub(crate) fn keys(
     pairs: impl Iterator<Item = Result<Pair, StorageError>>,
 ) -> Result<Vec<IVec>, StorageError> {
     pairs.map(|pair| pair.map(|(key, _)| key)).collect()
 }
 
-/// What is under the keys.
+/// Collects the values.
 pub(crate) fn values(
     pairs: impl Iterator<Item = Result<Pair, StorageError>>,
 ) -> Result<Vec<IVec>, StorageError> {
@@ -119,7 +119,7 @@ impl DoubleEndedIterator for Pairs {
 impl Of {
     fn reading<T>(self, read: impl FnOnce() -> sled::Result<T>) -> Result<T, StorageError> {
         let doing = match self {
-            Self::Log => "read the log",
+            Self::Log => "read the Raft log",
             Self::Records => "read the records",
         };
         asked_to_read(doing, read)
@@ -127,24 +127,24 @@ impl Of {
 
     fn writing<T>(self, write: impl FnOnce() -> sled::Result<T>) -> Result<T, StorageError> {
         let doing = match self {
-            Self::Log => "write the log",
+            Self::Log => "write the Raft log",
             Self::Records => "write the records",
         };
         asked_to_write(doing, write)
     }
 }
 
-/// Asks sled for what is on the disk.
+/// Runs a sled read. A panic is reported as corruption.
 pub(crate) fn asked_to_read<T>(
     doing: &'static str,
     read: impl FnOnce() -> sled::Result<T>,
 ) -> Result<T, StorageError> {
     asked(doing, read, |doing| {
-        StorageError::Corrupt(format!("cannot {doing}: its bytes contradict each other"))
+        StorageError::Corrupt(format!("cannot {doing}: the stored data is inconsistent"))
     })
 }
 
-/// Asks sled to change what is on the disk.
+/// Runs a sled write. A panic is reported as a stopped store.
 pub(crate) fn asked_to_write<T>(
     doing: &'static str,
     write: impl FnOnce() -> sled::Result<T>,
@@ -154,7 +154,8 @@ pub(crate) fn asked_to_write<T>(
     })
 }
 
-/// After a panic what sled has in memory may be anything: the caller stops, as with each error.
+/// Runs a sled operation and catches panics. After a panic, sled's in-memory state is undefined, so the caller must
+/// stop, as after any error.
 fn asked<T>(
     doing: &'static str,
     ask: impl FnOnce() -> sled::Result<T>,
@@ -174,7 +175,7 @@ mod tests {
     fn a_panic_is_damage_where_it_reads_and_a_refusal_of_the_disk_where_it_writes() {
         let read = Of::Log.reading::<()>(|| panic!("this page is not there")).unwrap_err();
         assert!(matches!(read, StorageError::Corrupt(_)), "{read:?}");
-        assert!(read.to_string().contains("cannot read the log"), "{read}");
+        assert!(read.to_string().contains("cannot read the Raft log"), "{read}");
         let written = Of::Log.writing::<()>(|| panic!("no space")).unwrap_err();
         assert!(matches!(written, StorageError::Stopped(_)), "{written:?}");
         assert!(written.advice().contains("start it again"), "{}", written.advice());

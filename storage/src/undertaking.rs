@@ -1,7 +1,7 @@
-//! What a tool has begun to do with a data folder: until it is done, no node starts on it.
+//! The offline-operation marker, which prevents a node from starting on a data directory until the operation finishes.
 //!
-//! A small file says so. It is there, durably, before the first change and goes after the last one, so a tool
-//! that dies in between leaves a folder that is refused, never one that is taken for what it is not.
+//! The marker is a small file, created durably before the first change and removed after the last. An operation that
+//! crashes in between leaves a directory that is rejected, and never mistaken for a complete one.
 
 use std::fmt;
 use std::fs;
@@ -10,16 +10,16 @@ use std::path::Path;
 use crate::error::StorageError;
 use crate::files;
 
-/// The file's name.
+/// Name of the marker file.
 pub(crate) const FILE: &str = "unfinished";
 const BYTES_MAX: u64 = 64;
 
-/// What a tool does with a folder.
+/// An offline operation on a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Undertaking {
-    /// Makes a cluster of one of it. Begun again, it is done all the same.
+    /// Turns the directory into a single-node cluster. Can be repeated after an interruption.
     Recovery,
-    /// Fills a new one from a backup.
+    /// Fills a new directory from a backup.
     Restore,
 }
 
@@ -33,22 +33,22 @@ impl Undertaking {
         }
     }
 
-    /// What was begun in this folder and not finished.
+    /// Returns the unfinished operation in this directory, if any.
     pub(crate) fn found_in(folder: &Path) -> Result<Option<Self>, StorageError> {
         let Some(bytes) = files::read_small(&folder.join(FILE), BYTES_MAX)? else {
             return Ok(None);
         };
         let found = Self::ALL.into_iter().find(|it| it.name().as_bytes() == bytes.trim_ascii());
-        // Whatever it says, somebody began something.
+        // A marker with unknown contents still means that an operation is unfinished.
         Ok(Some(found.unwrap_or(Self::Restore)))
     }
 
-    /// Says that this is begun, durably.
+    /// Durably creates the marker.
     pub(crate) fn begin(self, folder: &Path) -> Result<(), StorageError> {
         files::replace(&folder.join(FILE), format!("{}\n", self.name()).as_bytes())
     }
 
-    /// Says that it is done, durably.
+    /// Durably removes the marker.
     pub(crate) fn finish(folder: &Path) -> Result<(), StorageError> {
         let path = folder.join(FILE);
         fs::remove_file(&path).map_err(StorageError::io("remove", &path))?;

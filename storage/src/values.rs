@@ -1,8 +1,8 @@
-//! Numbers and short values, one after the other: how the log writes what it says of itself.
+//! Binary encoding of the integers and short values in the Raft log's metadata.
 
 use crate::log_store::Purged;
 
-/// Vote, committed position and purged position; each may be missing.
+/// The vote, the committed position and the purged position. Each is optional.
 pub(crate) type Values = (Option<Vec<u8>>, Option<Vec<u8>>, Option<Purged>);
 
 pub(crate) fn u64_of(from: &mut &[u8]) -> Option<u64> {
@@ -17,7 +17,7 @@ pub(crate) fn u32_of(from: &mut &[u8]) -> Option<u32> {
     Some(u32::from_be_bytes(*number))
 }
 
-/// Reads what [`put`] has written, which must be the end.
+/// Decodes the values that [`put`] encoded. They must be the end of the input.
 pub(crate) fn end_of(mut from: &[u8]) -> Option<Values> {
     let (vote, committed) = (value_of(&mut from)?, value_of(&mut from)?);
     let purged = match value_of(&mut from)? {
@@ -38,7 +38,7 @@ pub(crate) fn put(
 ) {
     let purged = purged.map(|at| [&at.index.to_be_bytes()[..], &at.about].concat());
     for value in [vote, committed, purged.as_deref()] {
-        // One more than its length; 0: there is none.
+        // The length is stored plus one, and 0 means `None`.
         let length = value.map_or(0, |value| value.len() + 1);
         let length = u32::try_from(length).expect("votes and positions are short");
         to.extend_from_slice(&length.to_be_bytes());

@@ -1,15 +1,15 @@
-//! The Raft log on the disk: files that are only ever written at their end.
+//! The write-ahead log (WAL) that stores the Raft log on disk, in append-only segment files.
 //!
-//! Whatever the log is told becomes a [`Frame`], and frames gather in memory until [`Wal::sync`]: one write and one
-//! `fdatasync`, however many there are. Behind what is written the file holds zeros, or bytes of its former use, so that
-//! it grows seldom: a sync that changes no length writes nothing but the bytes.
+//! Every change becomes a [`Frame`]. Frames are buffered until [`Wal::sync`], which takes one write and one `fdatasync`
+//! for all of them. A file is preallocated with zeros, or still holds data from its previous use, so it rarely grows. A
+//! sync that does not change the file's length writes only the data.
 //!
-//! What a crash leaves is a beginning of what was written, and each beginning is a state in which the log was. So
-//! nothing has to be undone, and what is read is right up to the first frame that does not follow. That a log has lost
-//! its end, the witness knows ([`crate::witness`]): it counts frames, too.
+//! A crash leaves a prefix of the log, and every prefix is a valid earlier state. Recovery therefore undoes nothing: it
+//! reads up to the first frame whose checksum does not chain. The high-water mark ([`crate::witness`]) also counts
+//! frames, and detects a log that has lost its end.
 //!
-//! A file that is full is synced before the next one begins; that one says first what was before it, so files whose
-//! entries are purged are not needed any more. One of them is kept and used again.
+//! A full segment is synced before the next one starts. Each segment starts with a summary of the preceding state, so
+//! segments whose entries are all purged are no longer needed. One of them is kept for reuse.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt as _;
@@ -34,14 +34,14 @@ use self::segments::Segments;
 use self::state::Place;
 pub(crate) use self::state::{Places, State};
 
-/// A file that is longer is full. Tests have more files, and small ones.
+/// Size at which a segment is full. It is smaller in tests, so that they have more segments.
 const SEGMENT_BYTES: u64 = if cfg!(test) { 256 * 1024 } else { 8 * 1024 * 1024 };
-/// A file grows by steps of so many bytes.
+/// A segment grows in steps of this many bytes.
 const STEP_BYTES: u64 = SEGMENT_BYTES / 16;
-/// Memory that is kept for frames that wait.
+/// Capacity that the frame buffer retains between writes.
 const BUFFER_BYTES: usize = 1024 * 1024;
 
-/// The end at which the log is written. There is one.
+/// The WAL's writer. There is only one.
 pub(crate) struct Wal {
     folder: FolderId,
     reader: Arc<Reader>,
@@ -50,17 +50,18 @@ pub(crate) struct Wal {
     syncs: Arc<Durations>,
     file: File,
     segment: u32,
-    /// Where the next write goes.
+    /// Offset of the next write.
     at: u64,
-    /// Up to here the file has its place on the disk.
+    /// Allocated length of the file.
     length: u64,
-    /// The link of the last frame.
+    /// The chained checksum of the last frame.
     link: u32,
-    /// Frames that are not written yet.
+    /// Frames that have not been written yet.
     waiting: Vec<u8>,
 }
 
-/// What the first frame of a file is linked to: no frame of another file, or folder, could stand there.
+/// Returns the initial checksum for a segment, so that frames from another segment or data directory are not valid in
+/// it.
 fn seed(folder: FolderId, segment: u32) -> u32 {
     let mut hash = crc32fast::Hasher::new();
     hash.update(&folder.0);
@@ -69,7 +70,7 @@ fn seed(folder: FolderId, segment: u32) -> u32 {
 }
 
 impl Wal {
-    /// Makes the log of a folder anew: one that goes on from this state, without its entries.
+    /// Creates a data directory's WAL, replacing any existing one. It continues from this state, and has no entries.
     pub(crate) fn create(
         folder: &Folder,
         state: State,
@@ -99,7 +100,7 @@ impl Wal {
         Ok(wal)
     }
 
-    /// Opens the log of a folder, and reads all of it.
+    /// Opens a data directory's WAL and reads all of it.
     pub(crate) fn open(folder: &Folder) -> Result<Self, StorageError> {
         let path = folder.wal_path();
         if !path.is_dir() {
@@ -110,7 +111,7 @@ impl Wal {
         let found = Found::read(&segments, folder.id())?;
         if found.state.number < witness.number() {
             return Err(StorageError::Corrupt(format!(
-                "the log has lost what was written last (it has {} parts, {} are known)",
+                "the Raft log has lost its most recent writes (it has {} frames, but {} were written)",
                 found.state.number,
                 witness.number()
             )));
@@ -120,7 +121,7 @@ impl Wal {
         }
         for number in segments.numbers()? {
             if number > found.segment || number < found.first {
-                tracing::debug!(number, "a file of the log that nobody needs");
+                tracing::debug!(number, "removing an obsolete WAL segment");
                 segments.drop(number)?;
             }
         }
@@ -142,36 +143,36 @@ impl Wal {
         })
     }
 
-    /// Reads entries beside the writing.
+    /// Returns the reader, which can read entries concurrently with writing.
     pub(crate) fn reader(&self) -> &Arc<Reader> {
         &self.reader
     }
 
-    /// All that is no entry, with what waits to be written.
+    /// Returns the metadata, including the effect of buffered frames.
     pub(crate) fn state(&self) -> &State {
         &self.state
     }
 
-    /// How long each [`Self::sync`] waited for the disk.
+    /// Returns the histogram of [`Self::sync`] durations.
     pub(crate) fn syncs(&self) -> &Arc<Durations> {
         &self.syncs
     }
 
-    /// An entry, which follows the last one.
+    /// Appends an entry, which must follow the last one.
     pub(crate) fn append(&mut self, index: u64, entry: &[u8]) -> Result<(), StorageError> {
         if entry.len() > ENTRY_BYTES_MAX {
-            let why = format!("entry {index} has {} bytes", entry.len());
+            let why = format!("entry {index} is too large: {} bytes", entry.len());
             return Err(StorageError::Stopped(why));
         }
         self.put(&Frame::Entry(index, entry))
     }
 
-    /// Removes the entries from this index on.
+    /// Removes the entries from this index onwards.
     pub(crate) fn truncate_from(&mut self, index: u64) -> Result<(), StorageError> {
         self.put(&Frame::TruncateFrom(index))
     }
 
-    /// Removes the entries up to an index.
+    /// Removes the entries up to and including an index.
     pub(crate) fn purge(&mut self, purged: &Purged) -> Result<(), StorageError> {
         self.put(&Frame::Purge(purged.index, &purged.about))
     }
@@ -184,18 +185,19 @@ impl Wal {
         self.put(&Frame::Committed(committed))
     }
 
-    /// The folder was opened once more.
+    /// Records a new boot count.
     pub(crate) fn opened(&mut self, boots: u64) -> Result<(), StorageError> {
         self.put(&Frame::Opened(boots))
     }
 
-    /// Makes everything so far durable, in a log that does not count yet: the witness knows nothing of it.
+    /// Makes all frames durable without updating the high-water mark. For a migration's copy, which is not yet
+    /// authoritative.
     pub(crate) fn sync_copy(&mut self) -> Result<(), StorageError> {
         self.write()?;
         self.sync_file()
     }
 
-    /// Makes everything so far durable.
+    /// Makes all frames durable, and updates the high-water mark.
     pub(crate) fn sync(&mut self) -> Result<(), StorageError> {
         let began = Instant::now();
         self.write()?;
@@ -204,12 +206,12 @@ impl Wal {
         self.witness.note(self.state.number)
     }
 
-    /// Makes it durable, too, how far the log is.
+    /// Makes the high-water mark durable.
     pub(crate) fn sync_witness(&mut self) -> Result<(), StorageError> {
         self.witness.sync()
     }
 
-    /// Lets go of the files whose entries are all purged, durably.
+    /// Drops the segments whose entries have all been durably purged.
     pub(crate) fn drop_purged(&self) -> Result<(), StorageError> {
         let needed = self.reader.places.lock().first_segment().unwrap_or(self.segment);
         for number in self.reader.segments.numbers()? {
@@ -235,11 +237,11 @@ impl Wal {
         if self.state.add(&mut self.reader.places.lock(), frame, place) {
             Ok(())
         } else {
-            Err(StorageError::Stopped("an entry would leave a hole in the log".into()))
+            Err(StorageError::Stopped("an entry would leave a gap in the Raft log".into()))
         }
     }
 
-    /// The first frame of a file.
+    /// Writes the first frame of a segment.
     fn head(&mut self) -> Result<(), StorageError> {
         let state = self.state.encode(&self.reader.places.lock(), self.link);
         self.link = seed(self.folder, self.segment);
@@ -247,7 +249,7 @@ impl Wal {
     }
 
     fn next_segment(&mut self) -> Result<(), StorageError> {
-        // A file without its end can only be the last one.
+        // Sync first, so that only the last segment can have an incomplete end.
         self.write()?;
         self.sync_file()?;
         self.segment += 1;
@@ -277,14 +279,14 @@ impl Wal {
     }
 }
 
-/// What the files say.
+/// The state recovered from the segment files.
 struct Found {
     state: State,
     places: Places,
-    /// The first file that was read, and the last one.
+    /// The first segment that was read. `segment` is the last.
     first: u32,
     segment: u32,
-    /// Of the last one: behind its last frame, and of all of it.
+    /// Offset after the last frame of the last segment. `length` is that file's length.
     end: u64,
     length: u64,
     link: u32,
@@ -293,17 +295,18 @@ struct Found {
 impl Found {
     fn read(segments: &Segments, folder: FolderId) -> Result<Self, StorageError> {
         let numbers = segments.numbers()?;
-        // Files go in their order: those before a gap are some that were about to go.
+        // Segments are removed in order, so those before a gap were already being removed.
         let gap = numbers.windows(2).rposition(|pair| pair[0] + 1 != pair[1]);
         let mut found: Option<Self> = None;
         for number in numbers.iter().skip(gap.map_or(0, |at| at + 1)) {
             let path = segments.path(*number);
             let bytes = fs::read(&path).map_err(StorageError::io("read", &path))?;
             let begins = Frame::take(seed(folder, *number), &bytes);
-            let cut = || StorageError::Corrupt(format!("{} can't be read", path.display()));
+            let cut = || StorageError::Corrupt(format!("{} is unreadable", path.display()));
             let Some((Frame::Before(state), ..)) = begins else {
                 if found.is_none() || Some(number) == numbers.last() {
-                    // It was begun, and nothing in it can have been acknowledged; or else the witness knows more.
+                    // The segment was only just created, so nothing in it was acknowledged. Otherwise the high-water
+                    // mark detects the loss.
                     break;
                 }
                 return Err(cut());
@@ -327,7 +330,7 @@ impl Found {
                 }
                 Some(found) => {
                     let path = segments.path(found.segment);
-                    let why = format!("{} has lost its end", path.display());
+                    let why = format!("{} is truncated", path.display());
                     return Err(StorageError::Corrupt(why));
                 }
             };
@@ -336,11 +339,11 @@ impl Found {
         }
         found.ok_or_else(|| {
             let path = segments.folder().display();
-            StorageError::Corrupt(format!("{path} is cut off or belongs to another data folder"))
+            StorageError::Corrupt(format!("{path} is truncated or belongs to another data directory"))
         })
     }
 
-    /// Takes in all frames of a file.
+    /// Replays all frames of a segment.
     fn take(&mut self, seed: u32, bytes: &[u8]) -> Result<(), StorageError> {
         let (mut at, mut link) = (0, seed);
         while let Some((frame, length, next)) = Frame::take(link, &bytes[at..]) {
@@ -354,7 +357,7 @@ impl Found {
             let follows =
                 place.is_some_and(|place| self.state.add(&mut self.places, &frame, place));
             if !follows {
-                return Err(StorageError::Corrupt("the log has a hole".into()));
+                return Err(StorageError::Corrupt("the Raft log has a gap".into()));
             }
             (at, link) = (at + length, next);
         }

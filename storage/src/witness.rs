@@ -1,16 +1,15 @@
-//! A small file beside the log that knows how far the log was.
+//! The high-water mark: a small file, separate from the WAL, that records how far the WAL has been written.
 //!
 //! ```text
-//! two slots, 4096 bytes apart: folder id 16 bytes, number u64, crc32 u32
+//! two slots, 4096 bytes apart: directory id 16 bytes, number u64, crc32 u32
 //! ```
 //!
-//! A log that lost its end looks like one that never had it. So after each commit, and before anybody is
-//! told of it, the count of all that the log was told ([`crate::wal`]) is written here, too. That costs no
-//! `fdatasync`: the number survives `kill -9`, and the system brings it to the disk some time later; it is
-//! synced once a second at most. After a power cut it may be behind, so it is a lower bound: a log
-//! that is older than its witness has lost what was acknowledged.
+//! A log that has lost its end looks like one that never had it. So after each commit, and before it is acknowledged,
+//! the WAL's frame count ([`crate::wal`]) is also written here. That needs no extra `fdatasync`: the number survives
+//! `kill -9` in the page cache, and is synced at most once a second. After a power loss it may lag, so it is a lower
+//! bound. A log that is behind its high-water mark has lost acknowledged writes.
 //!
-//! The slot that was synced last is not touched before the other one is synced.
+//! The slot that was synced last is not overwritten until the other one has been synced.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;
@@ -23,22 +22,22 @@ use crate::header::Folder;
 
 const SLOT_BYTES: usize = 28;
 const SLOT_AT: [u64; 2] = [0, 4096];
-/// Pause between two syncs.
+/// Minimum interval between syncs.
 const SYNC_PAUSE: Duration = Duration::from_secs(1);
 
-/// See the module's text.
+/// The open high-water mark file.
 pub(crate) struct Witness {
     file: File,
     path: PathBuf,
     folder: [u8; 16],
     number: u64,
-    /// The slot to be written.
+    /// The slot to write next.
     slot: usize,
     synced: Instant,
 }
 
 impl Witness {
-    /// Makes a new folder's witness, or finds the one that is there.
+    /// Opens the high-water mark file, creating it for a new data directory.
     pub(crate) fn open(folder: &Folder) -> Result<Self, StorageError> {
         let path = folder.witness_path();
         let id = folder.id().0;
@@ -68,19 +67,19 @@ impl Witness {
         let newest = found.iter().copied().max().flatten();
         let number = newest.ok_or_else(|| {
             let path = path.display();
-            StorageError::Corrupt(format!("{path} can't be read or is another folder's"))
+            StorageError::Corrupt(format!("{path} is unreadable or belongs to another data directory"))
         })?;
-        // The newer one may be there in the system's memory only.
+        // Keep writing to the newer slot, which may still be only in the page cache.
         let slot = if found[0] == newest { 0 } else { 1 };
         Ok(Self { file, path, folder: id, number, slot, synced: Instant::now() })
     }
 
-    /// The number that the log had at least.
+    /// Returns the lower bound of the WAL's frame count.
     pub(crate) fn number(&self) -> u64 {
         self.number
     }
 
-    /// Notes a number that is durable in the log.
+    /// Records a frame count that is durable in the WAL.
     pub(crate) fn note(&mut self, number: u64) -> Result<(), StorageError> {
         self.number = number;
         let written = self.file.write_all_at(&slot(self.folder, number), SLOT_AT[self.slot]);
@@ -88,7 +87,7 @@ impl Witness {
         if self.synced.elapsed() >= SYNC_PAUSE { self.sync() } else { Ok(()) }
     }
 
-    /// Makes the number durable.
+    /// Makes the recorded count durable.
     pub(crate) fn sync(&mut self) -> Result<(), StorageError> {
         self.file.sync_data().map_err(StorageError::io("sync", &self.path))?;
         self.slot = 1 - self.slot;

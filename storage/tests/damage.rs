@@ -1,9 +1,9 @@
-//! Every file of a data folder is cut, changed, emptied, removed and exchanged: what opens is exactly what
-//! was written, and everything else is refused with a text.
+//! Truncates, modifies, empties, removes and swaps every file of a data directory. The directory must either open with
+//! exactly what was written, or be rejected with an error.
 //!
-//! `DAMAGE_CASES` asks for more places in each file, `SEED` for certain ones.
+//! `DAMAGE_CASES` sets the number of offsets per file, and `SEED` reproduces a run.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod common;
 
@@ -22,12 +22,12 @@ use self::common::{Line, filled, from_env, waiter};
 const CASES: u64 = 5;
 const SIZES: [usize; 4] = [200, 900, 5_000, 24_000];
 
-/// One of several entries with its index.
+/// Returns one of several versions of the entry with this index.
 fn line(index: u64, version: u8) -> Line {
     Line::filled(index, SIZES[(index % 4) as usize], index as u8 ^ version)
 }
 
-/// All that a folder says.
+/// Everything stored in a data directory.
 #[derive(PartialEq, Debug)]
 struct Contents {
     vote: Option<Vec<u8>>,
@@ -63,7 +63,7 @@ fn no_damage_is_ever_served() {
                 let opening = std::thread::spawn(move || told.send(open(&path)).unwrap());
                 let outcome = outcome.recv_timeout(Duration::from_secs(60));
                 match &outcome {
-                    Err(mpsc::RecvTimeoutError::Timeout) => panic!("{what}: it hangs"),
+                    Err(mpsc::RecvTimeoutError::Timeout) => panic!("{what}: opening hangs"),
                     Err(mpsc::RecvTimeoutError::Disconnected) => {
                         wrong.push(format!("{what}: panic"));
                     }
@@ -82,7 +82,7 @@ fn no_damage_is_ever_served() {
     for ((what, opened), count) in &counts {
         println!("{what}: {count} {}", if *opened { "opened" } else { "refused" });
     }
-    assert!(wrong.is_empty(), "{} of them:\n{}", wrong.len(), wrong.join("\n"));
+    assert!(wrong.is_empty(), "{} failures:\n{}", wrong.len(), wrong.join("\n"));
 }
 
 fn differs(found: &Contents, written: &Contents) -> String {
@@ -90,7 +90,7 @@ fn differs(found: &Contents, written: &Contents) -> String {
         contents.lines.first().map(|line| line.index)..contents.lines.last().map(|line| line.index)
     };
     format!(
-        "votes {:?} {:?}, purged {:?}, lines {:?} of {:?} same {}, snapshots same {}, records at {} of {} same {}",
+        "votes {:?} {:?}, purged {:?}, entries {:?} of {:?} same {}, snapshots same {}, records at {} of {} same {}",
         found.vote,
         written.vote,
         found.purged,
@@ -138,7 +138,7 @@ fn damages(file: &Path, other: &Path, name: &Path, rng: &mut StdRng) -> Vec<(Str
         return all;
     }
     all.push(("emptied".to_owned(), Damage::Cut(0)));
-    // In a database most is elsewhere: more places there.
+    // Test more offsets in large files, where most bytes are not live data.
     let cases = from_env("DAMAGE_CASES").unwrap_or(CASES) * if length > 100_000 { 8 } else { 1 };
     for _ in 0..cases {
         let cut = rng.random_range(0..length);
@@ -151,7 +151,7 @@ fn damages(file: &Path, other: &Path, name: &Path, rng: &mut StdRng) -> Vec<(Str
 
 const LAST: u64 = 150;
 
-/// Writes what a node might have written, in several starts.
+/// Writes typical node data, across several restarts.
 fn write(path: &Path, salt: u8) {
     for part in 0..3u8 {
         let mut folder = Folder::open(path, 1).unwrap();
@@ -167,7 +167,7 @@ fn write(path: &Path, salt: u8) {
             let index = u64::from(part) * 50 + step + 1;
             wait(&|done| log.save_vote(vec![salt, part, step as u8], done));
             if step % 10 == 7 {
-                // Another leader's, which it then loses.
+                // Entries from another leader, which are then truncated.
                 let lost = (0..3).map(|more| line(index + more, salt ^ 0x80));
                 wait(&|done| log.append(lost.clone().collect(), done));
                 log.truncate_from(index).unwrap();
@@ -193,15 +193,15 @@ fn write(path: &Path, salt: u8) {
     }
 }
 
-/// Opens a folder as a node does and reads all of it.
+/// Opens a data directory as a node does, and reads all of it.
 fn open(path: &Path) -> Result<Contents, StorageError> {
     let mut folder = Folder::open(path, 1)?;
     let log = LogStore::<Line>::open(&mut folder)?;
     let snapshots = SnapshotStore::open(&folder)?;
     let records = RecordStore::open(&folder, 0)?.valid();
-    // Records must be those that the snapshot says: who opens them refuses others.
+    // The records must match the snapshot's position. A node rejects them otherwise.
     if records.position() != snapshots.position() {
-        return Err(StorageError::Stopped("the caller refuses these records".into()));
+        return Err(StorageError::Stopped("the caller rejects these records".into()));
     }
     Ok(Contents {
         vote: log.vote(),

@@ -1,10 +1,10 @@
-//! What the stores called durable is there after a power cut, and nothing that is there is wrong.
+//! Tests that everything acknowledged as durable survives a power loss, and that no recovered data is wrong.
 //!
-//! A child process of this test writes and replaces entries of 200 B, 24 KB and 256 KB, votes, purges, snapshots
-//! and records as fast as it can and says what it was told is durable; it is killed at a random moment,
-//! and what was not synced is undone. `POWERCUT_CYCLES` asks for more cycles, `SEED` for a certain plan.
+//! A child process writes and replaces entries of 200 B, 24 KB and 256 KB, votes, purges, snapshots and records as fast
+//! as it can, and prints each acknowledgement. It is killed at a random time, and all unsynced writes are rolled back.
+//! `POWERCUT_CYCLES` sets the number of cycles, and `SEED` reproduces a run.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod common;
 #[path = "../../tests/faults/library.rs"]
@@ -28,20 +28,20 @@ use self::powercut::PowerCut;
 
 const CYCLES: u64 = 6;
 const SIZES: [usize; 3] = [200, 24 * 1024, 256 * 1024];
-/// Set in the child: it is the one that writes.
+/// Set in the child process, to the directory that it writes to.
 const CHILD: &str = "POWERCUT_CHILD_FOLDER";
 
-/// The entry with this index.
+/// Returns the entry with this index.
 fn line(index: u64) -> Line {
     Line::filled(index, SIZES[(index % 3) as usize], index as u8)
 }
 
-/// An entry that another one takes the place of.
+/// Returns an entry that is later replaced.
 fn replaced(index: u64) -> Line {
     Line::filled(index, SIZES[(index % 3) as usize], !index as u8)
 }
 
-/// What the child was told is durable.
+/// The writes that the child saw acknowledged as durable.
 #[derive(Debug, Default)]
 struct Acknowledged {
     entry: Option<u64>,
@@ -56,10 +56,10 @@ fn what_was_called_durable_survives_power_cuts() {
     let outcome = cut_power(cycles, false);
     println!("{cycles} power cuts: {outcome:?}");
     assert_eq!(outcome.lost, None);
-    assert!(outcome.undone > 0, "there was something to lose");
+    assert!(outcome.undone > 0, "no unsynced write was rolled back");
 }
 
-/// Without the newest of these sled takes a log that has gone around its file for an empty one.
+/// Without its newest snapshot, sled mistakes a log that has wrapped around its file for an empty one.
 #[test]
 fn the_databases_own_snapshots_are_durable_before_anything_is_written_behind_them() {
     let dir = tempfile::tempdir().unwrap();
@@ -69,7 +69,7 @@ fn the_databases_own_snapshots_are_durable_before_anything_is_written_behind_the
         write_for("started", Duration::from_millis(50), dir.path(), &power, false, &mut known);
         let before = names(&dir.path().join("records"));
         power.roll_back(dir.path());
-        assert_eq!(names(&dir.path().join("records")), before, "life {life}");
+        assert_eq!(names(&dir.path().join("records")), before, "run {life}");
         assert_eq!(before.iter().any(|name| name.starts_with("snap.")), life > 0);
     }
     check(dir.path(), &known).unwrap();
@@ -83,16 +83,16 @@ fn names(folder: &Path) -> BTreeSet<String> {
 #[test]
 fn a_sync_that_does_nothing_is_noticed() {
     let outcome = cut_power(3, true);
-    assert!(outcome.lost.is_some(), "everything was lost, and nobody noticed: {outcome:?}");
+    assert!(outcome.lost.is_some(), "the loss of all writes was not detected: {outcome:?}");
 }
 
 #[derive(Debug, Default)]
 struct Outcome {
-    /// Entries that were called durable.
+    /// Number of entries acknowledged as durable.
     entries: u64,
-    /// Names and files that were not what they had been.
+    /// Number of directory entries and files that were rolled back.
     undone: usize,
-    /// What was called durable and is not there.
+    /// Description of an acknowledged write that is missing.
     lost: Option<String>,
 }
 
@@ -105,7 +105,7 @@ fn cut_power(cycles: u64, lies: bool) -> Outcome {
     let (mut known, mut outcome) = (Acknowledged::default(), Outcome::default());
     for _ in 0..cycles {
         let moment = Duration::from_micros(rng.random_range(5_000..400_000));
-        // While it opens the folder, too; of a liar's it must have said something.
+        // Also kill it while it opens the directory. With fake syncs, wait for at least one acknowledgement.
         let word = if lies { "entry" } else { "" };
         write_for(word, moment, dir.path(), &power, lies, &mut known);
         outcome.undone += power.roll_back(dir.path());
@@ -118,7 +118,7 @@ fn cut_power(cycles: u64, lies: bool) -> Outcome {
     outcome
 }
 
-/// Lets the child write for so long after the first line that begins so.
+/// Lets the child write for `moment` after its first line that starts with `word`, then kills it.
 fn write_for(
     word: &str,
     moment: Duration,
@@ -165,7 +165,7 @@ fn write_for(
     }
 }
 
-/// Opens the folder as a node does; an error is what is not as it should be.
+/// Opens the directory as a node does, and returns an error for anything missing or wrong.
 fn check(path: &Path, known: &Acknowledged) -> Result<(), String> {
     let text = |error: StorageError| error.to_string();
     let must = |right: bool, what: String| if right { Ok(()) } else { Err(what) };
@@ -181,7 +181,7 @@ fn check(path: &Path, known: &Acknowledged) -> Result<(), String> {
         must(right, format!("entry {} was changed", read.index))?;
     }
     let snapshots = SnapshotStore::open(&folder).map_err(text)?;
-    must(snapshots.position() >= known.snapshot, format!("no such snapshot, {known:?}"))?;
+    must(snapshots.position() >= known.snapshot, format!("the snapshot is missing, {known:?}"))?;
     if let Some(file) = snapshots.current() {
         let body = file.read().map_err(text)?;
         must(body == line(snapshots.position()).bytes, "the snapshot was changed".into())?;
@@ -196,7 +196,7 @@ fn check(path: &Path, known: &Acknowledged) -> Result<(), String> {
         must(right, format!("record {written} was changed"))?;
     }
     let found = base.get(&record_key(newest)).map_err(text)?;
-    must(newest == 0 || found.is_some(), format!("the records say {newest} and lack it"))
+    must(newest == 0 || found.is_some(), format!("the records are at {newest}, but that record is missing"))
 }
 
 fn record_key(position: u64) -> Vec<u8> {
@@ -228,7 +228,7 @@ fn child_that_writes_until_it_is_killed() {
         let (entry_done, until_entry) = waiter();
         let (vote_done, until_vote) = waiter();
         if index % 4 == 1 {
-            // As at a follower who is told otherwise by the next leader.
+            // Simulate a follower whose entries are overwritten by the next leader.
             log.append(vec![replaced(index), replaced(index + 1)], Box::new(|_| {})).unwrap();
             if index % 8 == 1 {
                 std::thread::sleep(Duration::from_millis(2));

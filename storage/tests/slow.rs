@@ -1,14 +1,13 @@
-//! A slow disk makes durable late, and nothing else: what is read and written in memory waits for no flush.
+//! Tests that a slow disk delays only durability: in-memory reads and writes never wait for a flush.
 //!
-//! A child process of this test, on whose disk each sync takes a second more, makes checkpoints of its records and
-//! appends to its log, over and over; meanwhile it reads. So somebody is writing to one database at most moments at
-//! which somebody else flushes the other one.
+//! A child process, on whose disk each sync takes an extra second, repeatedly checkpoints its records and appends to
+//! its Raft log while it reads. So at most times, one store is being written while the other is being flushed.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 #[expect(dead_code, reason = "shared with the other tests")]
 mod common;
-#[expect(dead_code, reason = "shared with the tests of the server")]
+#[expect(dead_code, reason = "shared with the server's tests")]
 #[path = "../../tests/faults/disk.rs"]
 mod disk;
 #[path = "../../tests/faults/library.rs"]
@@ -25,11 +24,11 @@ use serverv2_storage::{Base, Folder, LogStore, RecordStore};
 use self::common::{Line, filled, waiter};
 use self::disk::{Disk, FaultyDisk};
 
-/// What each sync takes more.
+/// Extra delay of each sync.
 const SYNC: Duration = Duration::from_secs(1);
 const ROUNDS: u64 = 4;
 const RECORDS: u64 = 500;
-/// Set in the child: the folder it works on, on the slow disk.
+/// Set in the child process, to its directory on the slow disk.
 const CHILD: &str = "SLOW_CHILD_FOLDER";
 
 #[test]
@@ -92,6 +91,6 @@ fn child_on_a_slow_disk() {
         println!("{reads} reads, the longest took {longest:?}");
         assert!(longest < SYNC / 2, "a read took {longest:?}: it waited for the disk");
     });
-    // Each entry waits for its own sync, and for those that are in front of it.
-    assert!(appended.into_inner() > 1, "the log was written meanwhile");
+    // Each entry waits for its own sync, and for those queued before it.
+    assert!(appended.into_inner() > 1, "the Raft log should be written concurrently");
 }

@@ -1,11 +1,11 @@
-//! A data folder does not outgrow what it keeps, however long a node runs: log, records and snapshots
-//! together take at most three times the kept log and the snapshot, and 64 MiB.
+//! Tests that disk usage stays bounded however long a node runs. The Raft log, records and snapshots together use at
+//! most three times the size of the retained log and state, plus 64 MiB.
 //!
-//! The run ends when each of the three parts alone was given more than that bound to write. Nothing is
-//! compressed, so a part that frees nothing then takes more than all three may: it is found out for sure. `SPACE_MIB` asks for a longer
-//! run; figures are printed over time.
+//! The run ends once more than that bound has been written to each of the three parts. Nothing is compressed, so a part
+//! that never frees space is certain to exceed the bound by itself. `SPACE_MIB` makes the run longer. Usage is printed
+//! as it goes.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod common;
 
@@ -17,20 +17,20 @@ use serverv2_storage::{Folder, LogStore, Purged, RecordStore, SnapshotStore};
 use self::common::{Line, filled, from_env, waiter};
 
 const MIB: u64 = 1024 * 1024;
-/// Entries from one checkpoint to the next.
+/// Number of entries between checkpoints.
 const CHECKPOINT: u64 = 1_024;
-/// Entries of one append, which waits for the disk.
+/// Number of entries per append. Each append waits for the disk.
 const BATCH: u64 = 128;
-/// Entries of the log that are kept behind one.
+/// Number of log entries retained before a checkpoint.
 const KEPT: u64 = 1_500;
-/// Records, of which each checkpoint changes most.
+/// Number of records. Each checkpoint changes most of them.
 const RECORDS: u64 = 6_000;
-/// Bytes of a snapshot beside the records that it changes.
+/// Size of a snapshot, in bytes, excluding the records that it changes.
 const MACHINE: usize = 512 * 1024;
-/// Checkpoints between two restarts.
+/// Number of checkpoints between restarts.
 const RESTART: u64 = 12;
 
-/// Most entries are small, some are not.
+/// Returns an entry's size. Most entries are small, and a few are large.
 fn size(index: u64) -> usize {
     match index {
         index if index % 512 == 0 => 256 * 1024,
@@ -39,9 +39,9 @@ fn size(index: u64) -> usize {
     }
 }
 
-/// An open folder, as a node has it.
+/// The open stores of a data directory, as on a node.
 struct Stores {
-    // Before the folder, which the next one opens.
+    // The stores must be dropped before the directory's lock is released.
     log: LogStore<Line>,
     snapshots: SnapshotStore,
     records: RecordStore,
@@ -68,7 +68,7 @@ impl Stores {
         (index..index + count).map(|index| size(index) as u64).sum()
     }
 
-    /// Saves a snapshot with what it changes, and brings the records there.
+    /// Saves a snapshot with its changes, and advances the records to its position.
     fn checkpoint(&self, number: u64, position: u64, written: &mut Written) {
         let changes = changes(number);
         let mut body = filled(MACHINE, number as u8);
@@ -80,12 +80,12 @@ impl Stores {
         written.records += (body.len() - MACHINE) as u64;
     }
 
-    /// Bytes of entries that can be read.
+    /// Returns the size of the readable entries, in bytes.
     fn kept_log(&self) -> u64 {
         self.log.range().map(|index| size(index) as u64).sum()
     }
 
-    /// Bytes of the state: the snapshot and its records.
+    /// Returns the size of the snapshot and its records, in bytes.
     fn kept_state(&self) -> u64 {
         let records = self.records.valid();
         let records =
@@ -95,14 +95,14 @@ impl Stores {
     }
 }
 
-/// What a checkpoint changes, here and there.
+/// Returns a checkpoint's changes, spread across the key space.
 fn changes(checkpoint: u64) -> Vec<([u8; 8], Vec<u8>)> {
     let keys = (0..RECORDS).filter(|key| key % 10 != checkpoint % 10);
     let value = |key: u64| filled(300 + (key % 100) as usize, (key ^ checkpoint) as u8);
     keys.map(|key| (key.to_be_bytes(), value(key))).collect()
 }
 
-/// Bytes that the files of a folder take.
+/// Returns the disk usage of a directory, in bytes.
 fn used(path: &Path) -> u64 {
     let items = std::fs::read_dir(path).unwrap().map(|item| item.unwrap());
     items
@@ -113,7 +113,7 @@ fn used(path: &Path) -> u64 {
         .sum()
 }
 
-/// Bytes given to each part.
+/// Bytes written to each part.
 #[derive(Default, Debug)]
 struct Written {
     log: u64,
@@ -140,14 +140,14 @@ fn a_folder_that_is_written_for_long_keeps_within_its_bound() {
         }
         let position = index - 1;
         stores.checkpoint(checkpoint, position, &mut written);
-        // Most is used now, with what is about to be purged.
+        // Usage peaks here, just before the purge.
         let (kept_log, kept_state) = (stores.kept_log(), stores.kept_state());
         let bound = 3 * (kept_log + kept_state) + 64 * MIB;
         let [all, log, records, snapshots] =
             ["", "wal", "records", "snapshots"].map(|part| used(&dir.path().join(part)));
         most = most.max(all);
         println!(
-            "{} MiB given, {} + {} kept, {} used: {} + {} + {}; {} allowed",
+            "{} MiB written, {} + {} retained, {} used: {} + {} + {}; {} allowed",
             written.least() / MIB,
             kept_log / MIB,
             kept_state / MIB,
@@ -157,7 +157,7 @@ fn a_folder_that_is_written_for_long_keeps_within_its_bound() {
             snapshots / MIB,
             bound / MIB,
         );
-        assert!(all <= bound, "{} MiB, {} are allowed", all / MIB, bound / MIB);
+        assert!(all <= bound, "{} MiB used, {} allowed", all / MIB, bound / MIB);
         if written.least() > bound.max(longer) {
             break;
         }

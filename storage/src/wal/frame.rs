@@ -1,32 +1,32 @@
-//! What the log's files consist of: frames, each linked to the one before.
+//! The frames of a WAL segment, each chained to the previous one by its checksum.
 //!
 //! ```text
 //! length u32 (of kind and body) · link u32 · kind u8 · body
 //! ```
 //!
-//! The link is a checksum of all else that goes on from the link before, so a frame is recognised only behind the one
-//! that it followed: not behind another one, and not where a file is used again and its former bytes are still there.
-//! A length of 0 is where nothing was written yet.
+//! The link is a checksum of the rest of the frame, seeded with the previous link. A frame is therefore valid only
+//! after the frame that it was written after, so stale frames in a reused file are ignored. A length of 0 marks
+//! unwritten space.
 
-/// Bytes of a frame beside its body.
+/// Size of a frame's header, in bytes.
 const HEAD_BYTES: usize = 9;
-/// Largest entry: far above any that there is.
+/// Maximum size of an entry. It is far above the size of any real entry.
 pub(crate) const ENTRY_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// One thing that was written.
+/// One record of the WAL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Frame<'a> {
-    /// Stands first in each file: what all files before it say, but for the entries ([`super::state`]).
+    /// The first frame of each segment: the state after all previous segments, without the entries ([`super::state`]).
     Before(&'a [u8]),
-    /// An entry follows the last one, or takes its place after a truncation.
+    /// Appends an entry after the last one, possibly reusing a truncated index.
     Entry(u64, &'a [u8]),
-    /// Entries from this index on are gone.
+    /// Removes the entries from this index onwards.
     TruncateFrom(u64),
-    /// Entries up to this index are gone, and what their owner wants to know about it.
+    /// Removes the entries up to and including this index. Holds the caller's metadata for that entry.
     Purge(u64, &'a [u8]),
     Vote(&'a [u8]),
     Committed(&'a [u8]),
-    /// The log was opened so often.
+    /// Sets the boot count.
     Opened(u64),
 }
 
@@ -60,7 +60,7 @@ impl<'a> Frame<'a> {
         })
     }
 
-    /// Puts it behind what is there, and gives its link.
+    /// Appends the encoded frame to `to`, and returns its link.
     pub(crate) fn put(&self, before: u32, to: &mut Vec<u8>) -> u32 {
         let (kind, number, bytes) = self.parts();
         let start = to.len();
@@ -76,7 +76,8 @@ impl<'a> Frame<'a> {
         link
     }
 
-    /// The frame at the beginning of these bytes, its length and its link; `None` if none follows here.
+    /// Decodes the frame at the start of `bytes`, and returns it with its length and link. Returns `None` if there is
+    /// no frame that chains to `before`.
     pub(crate) fn take(before: u32, bytes: &'a [u8]) -> Option<(Self, usize, u32)> {
         let (length, rest) = bytes.split_first_chunk::<4>()?;
         let (found, rest) = rest.split_first_chunk::<4>()?;
@@ -122,12 +123,12 @@ mod tests {
         bytes.extend_from_slice(&[0; 100]);
         let (mut rest, mut link) = (&bytes[..], 5);
         for frame in &frames {
-            assert_eq!(Frame::take(link + 1, rest), None, "it followed another one");
+            assert_eq!(Frame::take(link + 1, rest), None, "the previous link differs");
             let (found, length, next) = Frame::take(link, rest).unwrap();
             assert_eq!(found, *frame);
             (rest, link) = (&rest[length..], next);
         }
-        assert_eq!(Frame::take(link, rest), None, "nothing was written here");
+        assert_eq!(Frame::take(link, rest), None, "unwritten space is not a frame");
     }
 
     proptest! {

@@ -1,4 +1,4 @@
-//! Reads entries where they lie, on any thread, while the log is written.
+//! Reads entries from the WAL, on any thread, concurrently with writing.
 
 use std::fs::File;
 use std::ops::Range;
@@ -12,11 +12,11 @@ use super::segments::Segments;
 use super::state::{Place, Places};
 use crate::error::StorageError;
 
-/// See the module's text.
+/// Reads entries from the segment files by index.
 pub(crate) struct Reader {
     pub(super) segments: Segments,
     pub(super) places: Mutex<Places>,
-    /// The file that was read last: whoever is behind reads one from end to end.
+    /// The segment that was read last. It is kept open because a lagging follower reads segments sequentially.
     open: Mutex<Option<(u32, Arc<File>)>>,
 }
 
@@ -25,13 +25,13 @@ impl Reader {
         Self { segments, places: Mutex::new(places), open: Mutex::default() }
     }
 
-    /// The indexes that can be read.
+    /// Returns the readable indexes.
     pub(crate) fn range(&self) -> Range<u64> {
         self.places.lock().range()
     }
 
-    /// An entry's bytes. One that is being replaced or purged may be called damaged: whoever asks looks whether it is
-    /// still there.
+    /// Returns an entry's bytes. An entry that is being replaced or purged may be reported as corrupt, so the caller
+    /// must check whether it still exists.
     pub(crate) fn entry(&self, index: u64) -> Result<Vec<u8>, StorageError> {
         let place = self.places.lock().of(index);
         let place = place.ok_or_else(|| missing(index))?;
@@ -41,7 +41,7 @@ impl Reader {
         file.read_exact_at(&mut bytes, place.at.into()).map_err(StorageError::io("read", &path))?;
         match Frame::take(place.before, &bytes) {
             Some((Frame::Entry(found, entry), ..)) if found == index => Ok(entry.to_vec()),
-            _ => Err(StorageError::Corrupt(format!("entry {index} is not what was written"))),
+            _ => Err(StorageError::Corrupt(format!("entry {index} is corrupt"))),
         }
     }
 

@@ -1,4 +1,4 @@
-//! The log's files by their numbers: `<number>.wal`, without a gap, and `spare`, one that is used again.
+//! The WAL's segment files: consecutively numbered `<number>.wal` files, and `spare`, a file kept for reuse.
 
 use std::fs::{self, File};
 use std::io;
@@ -10,7 +10,7 @@ use crate::files;
 const ENDING: &str = ".wal";
 const SPARE: &str = "spare";
 
-/// The files of a log.
+/// The segment files of a WAL.
 #[derive(Clone, Debug)]
 pub(crate) struct Segments {
     folder: PathBuf,
@@ -29,7 +29,7 @@ impl Segments {
         self.folder.join(format!("{number}{ENDING}"))
     }
 
-    /// Their numbers, in order.
+    /// Returns the segment numbers, in order.
     pub(crate) fn numbers(&self) -> Result<Vec<u32>, StorageError> {
         let listed = fs::read_dir(&self.folder).map_err(StorageError::io("list", &self.folder))?;
         let mut numbers = Vec::new();
@@ -42,7 +42,7 @@ impl Segments {
         Ok(numbers)
     }
 
-    /// A file under its name, durably: one that is used again, or a new one. What is in it is of no account.
+    /// Durably creates a segment file, reusing the spare if there is one. Its existing contents are ignored.
     pub(crate) fn begin(&self, number: u32) -> Result<(File, u64), StorageError> {
         let (path, spare) = (self.path(number), self.folder.join(SPARE));
         match fs::rename(&spare, &path) {
@@ -52,13 +52,13 @@ impl Segments {
         }
         let open = File::options().create(true).truncate(false).read(true).write(true).open(&path);
         let file = open.map_err(StorageError::io("create", &path))?;
-        let length = file.metadata().map_err(StorageError::io("look at", &path))?.len();
-        // Before anything is written: a file that is still known under its former name must have its former bytes.
+        let length = file.metadata().map_err(StorageError::io("stat", &path))?.len();
+        // Sync before writing: a file that could reappear under its old name must still have its old contents.
         files::sync_folder(&self.folder)?;
         Ok((file, length))
     }
 
-    /// A file whose frames are not needed any more.
+    /// Removes a segment that is no longer needed, or keeps it as the spare.
     pub(crate) fn drop(&self, number: u32) -> Result<(), StorageError> {
         let (path, spare) = (self.path(number), self.folder.join(SPARE));
         if spare.exists() {

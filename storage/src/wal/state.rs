@@ -1,4 +1,4 @@
-//! What the log's frames add up to: where the entries lie, and all that is no entry.
+//! The state that results from applying the WAL's frames: the locations of the entries, and the metadata.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -7,56 +7,56 @@ use super::frame::Frame;
 use crate::log_store::Purged;
 use crate::values::{self, u32_of, u64_of};
 
-/// Where an entry lies.
+/// The location of an entry on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
-    /// The number of its file.
+    /// The segment number.
     pub(crate) segment: u32,
-    /// Of its frame.
+    /// The offset of the frame.
     pub(crate) at: u32,
-    /// Of its frame, too.
+    /// The length of the frame.
     pub(crate) length: u32,
-    /// The link of the frame before.
+    /// The link of the previous frame.
     pub(crate) before: u32,
 }
 
-/// Where all entries lie, from the first index that can be read to the last one.
+/// The locations of all entries, from the first readable index to the last.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Places {
     start: u64,
-    /// `None`: in a file that is gone, as files are whose entries are all purged.
+    /// `None` for an entry in a segment that was removed, as happens once all its entries are purged.
     places: VecDeque<Option<Place>>,
 }
 
 impl Places {
-    /// An empty log that goes on with this index, whatever comes.
+    /// Creates an empty log that starts at this index.
     pub(crate) fn at(start: u64) -> Self {
         Self { start, places: VecDeque::new() }
     }
 
-    /// The indexes that can be read.
+    /// Returns the readable indexes.
     pub(crate) fn range(&self) -> Range<u64> {
         self.start..self.start + self.places.len() as u64
     }
 
-    /// Where this entry lies.
+    /// Returns the location of an entry.
     pub(crate) fn of(&self, index: u64) -> Option<Place> {
         let at = usize::try_from(index.checked_sub(self.start)?).ok()?;
         self.places.get(at).copied().flatten()
     }
 
-    /// The first entry that is in no file.
+    /// Returns the first entry that is in no segment.
     pub(crate) fn lost(&self) -> Option<u64> {
         let at = self.places.iter().position(Option::is_none)?;
         Some(self.start + at as u64)
     }
 
-    /// The first file that is needed.
+    /// Returns the first segment that is still needed.
     pub(crate) fn first_segment(&self) -> Option<u32> {
         self.places.iter().flatten().map(|place| place.segment).next()
     }
 
-    /// False: that leaves a hole.
+    /// Appends a location. Returns false if that would leave a gap.
     fn push(&mut self, index: u64, place: Option<Place>) -> bool {
         if self.places.is_empty() {
             self.start = index;
@@ -81,27 +81,27 @@ impl Places {
     }
 }
 
-/// See the module's text.
+/// The WAL's metadata: everything except the entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct State {
-    /// How many frames there were.
+    /// Total number of frames written.
     pub(crate) number: u64,
-    /// How often the folder was opened.
+    /// Number of times that the data directory was opened.
     pub(crate) boots: u64,
     /// The last vote.
     pub(crate) vote: Option<Vec<u8>>,
-    /// How far entries are known to be committed.
+    /// The last position known to be committed.
     pub(crate) committed: Option<Vec<u8>>,
-    /// How far the log is gone.
+    /// The position up to which the log was purged.
     pub(crate) purged: Option<Purged>,
 }
 
 impl State {
-    /// Takes a frame in; `place` is where it lies. False: it can't follow what was there.
+    /// Applies the frame stored at `place`. Returns false if it would leave a gap.
     pub(crate) fn add(&mut self, places: &mut Places, frame: &Frame<'_>, place: Place) -> bool {
         self.number += 1;
         match *frame {
-            // Says what is known.
+            // Only repeats the current state.
             Frame::Before(_) => {}
             Frame::Entry(index, _) => return places.push(index, Some(place)),
             Frame::TruncateFrom(index) => places.truncate_from(index),
@@ -116,7 +116,7 @@ impl State {
         true
     }
 
-    /// For the file that begins here; `link` is that of the last frame before it.
+    /// Encodes the state for a new segment's header. `link` is that of the last frame before it.
     pub(crate) fn encode(&self, places: &Places, link: u32) -> Vec<u8> {
         let Range { start, end } = places.range();
         let mut bytes = Vec::with_capacity(160);
@@ -129,7 +129,8 @@ impl State {
         bytes
     }
 
-    /// Reads that; the entries are in files before this one. Nobody else writes it: `None` is damage.
+    /// Decodes a segment's header. Its entries are in earlier segments. `None` means corruption, because only
+    /// [`Self::encode`] writes it.
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<(Self, Places, u32)> {
         let from = &mut bytes;
         let (number, boots) = (u64_of(from)?, u64_of(from)?);
@@ -143,7 +144,7 @@ impl State {
     }
 }
 
-/// More than any log keeps: what says more is damaged, whatever its checksum.
+/// More entries than any log keeps. A header that claims more is corrupt, whatever its checksum.
 const ENTRIES_MAX: u64 = 1 << 26;
 
 #[cfg(test)]
@@ -175,7 +176,7 @@ mod tests {
         assert!(!state.add(&mut places, &Frame::Entry(9, b""), PLACE), "8 is missing");
         state.add(&mut places, &Frame::Purge(20, b""), PLACE);
         assert_eq!(places.range(), 21..21);
-        assert!(state.add(&mut places, &Frame::Entry(30, b""), PLACE), "it begins anew");
+        assert!(state.add(&mut places, &Frame::Entry(30, b""), PLACE), "an empty log can restart at any index");
         assert_eq!(places.range(), 30..31);
     }
 
@@ -185,7 +186,7 @@ mod tests {
         let bytes = state.encode(&places, 77);
         let (found, found_places, link) = State::decode(&bytes).unwrap();
         assert_eq!((found, found_places.range(), link), (state, 6..7, 77));
-        assert_eq!(found_places.lost(), Some(6), "it lies in another file");
+        assert_eq!(found_places.lost(), Some(6), "the entry is in another segment");
         assert!((0..bytes.len()).all(|length| State::decode(&bytes[..length]).is_none()));
     }
 }

@@ -1,4 +1,4 @@
-//! The log's files are cut anywhere, and used again and again.
+//! Tests of truncating segment files at any offset, and of reusing them.
 
 use super::*;
 
@@ -38,7 +38,7 @@ fn each_beginning_of_what_was_written_is_a_state_in_which_the_log_was() {
         let found = Found::read(segments, folder.id());
         let found = found.ok().map(|found| (found.end as usize, found.state, found.places.range()));
         let last = states.iter().rfind(|(end, ..)| *end <= cut);
-        assert_eq!(found.as_ref(), last, "cut to {cut} of {end}");
+        assert_eq!(found.as_ref(), last, "truncated to {cut} of {end}");
     }
 }
 
@@ -66,10 +66,10 @@ fn files_are_used_again_and_their_former_bytes_are_nobodys() {
         drop(wal);
         wal = Wal::open(&ready).unwrap();
         let kept = wal.reader.range();
-        assert_eq!(kept, next.saturating_sub(44)..next, "life {life}");
+        assert_eq!(kept, next.saturating_sub(44)..next, "run {life}");
         assert!(kept.clone().all(|index| wal.reader.entry(index).unwrap() == entry(index)));
     }
     let files = fs::read_dir(wal.reader.segments.folder()).unwrap().count();
-    assert!(files <= 7, "{files} files for 900 kB, of which each holds 256");
+    assert!(files <= 7, "{files} files for 900 kB, at 256 kB per file");
     assert!(wal.reader.segments.folder().join("spare").exists());
 }

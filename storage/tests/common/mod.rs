@@ -1,11 +1,10 @@
-//! What the tests of whole data folders have in common: entries that carry any bytes, and waiting for the
-//! disk.
+//! Helpers for tests of whole data directories: entries with arbitrary bytes, and waiting for durability.
 
 use std::sync::mpsc;
 
 use serverv2_storage::{Done, Record};
 
-/// An entry of the log that means nothing.
+/// A dummy Raft log entry.
 #[derive(Clone, PartialEq, Debug)]
 pub(crate) struct Line {
     pub(crate) index: u64,
@@ -13,7 +12,7 @@ pub(crate) struct Line {
 }
 
 impl Line {
-    /// An entry of so many bytes; two with another salt differ in each of them.
+    /// Creates an entry of `size` bytes. Entries with different salts differ in every byte.
     pub(crate) fn filled(index: u64, size: usize, salt: u8) -> Self {
         Self { index, bytes: filled(size, salt) }
     }
@@ -34,7 +33,7 @@ impl Record for Line {
     }
 }
 
-/// Bytes that say what they must be.
+/// Returns deterministic bytes, so that a test can verify them later.
 pub(crate) fn filled(size: usize, salt: u8) -> Vec<u8> {
     let mut bytes: Vec<u8> = (0..=255).map(|at: u8| at.wrapping_mul(31) ^ salt).collect();
     bytes = bytes.repeat(size.div_ceil(bytes.len()));
@@ -42,14 +41,14 @@ pub(crate) fn filled(size: usize, salt: u8) -> Vec<u8> {
     bytes
 }
 
-/// Who is told that something is durable, and how to wait for that.
+/// Returns a durability callback, and a function that waits until it is called.
 pub(crate) fn waiter() -> (Done, impl FnOnce()) {
     let (told, heard) = mpsc::channel();
     let done = Box::new(move |result| told.send(result).unwrap());
     (done, move || heard.recv().unwrap().unwrap())
 }
 
-/// A number that whoever runs the test asks for.
+/// Reads a number from an environment variable.
 pub(crate) fn from_env(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }
