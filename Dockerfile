@@ -1,15 +1,15 @@
-# The server in a small image: built in one stage, run in another without a compiler, a shell's need or root.
+# Builds a small server image in two stages. The runtime stage has no compiler, needs no shell and does not run as root.
 #
 #   docker build -t serverv2 .
 #
-# Bases are arguments, for whoever takes them from a registry of their own. The first one needs cargo, a C compiler and
-# Debian's certificate authorities, the second one the C library.
+# The base images are build arguments, so that you can use your own registry. The build base needs cargo, a C compiler
+# and Debian's CA certificates. The runtime base needs the C library.
 ARG BUILD_BASE=rust:1-slim-bookworm
 ARG RUNTIME_BASE=debian:bookworm-slim
 
 FROM ${BUILD_BASE} AS build
 WORKDIR /build
-# Dependencies first, with nothing of ours but the manifests: this layer is built again only when they change.
+# Build the dependencies first, from the manifests alone, so that this layer is cached until a manifest changes.
 COPY Cargo.toml Cargo.lock ./
 COPY raft/Cargo.toml raft/
 COPY raft/machine/Cargo.toml raft/machine/
@@ -24,14 +24,14 @@ RUN for crate in . raft raft/machine raft/sim storage rules rules/maths chaos; d
  && cargo build --locked --release --bin serverv2 \
  && rm -rf src raft storage rules chaos
 COPY . .
-# Newer than what stood in their place.
+# Make the sources newer than the placeholders above, so that cargo rebuilds them.
 RUN find src raft storage rules -name '*.rs' -exec touch {} + \
  && cargo build --locked --release --bin serverv2 \
  && install -D -s target/release/serverv2 /out/bin/serverv2 \
  && mkdir -p /out/data
 
 FROM ${RUNTIME_BASE}
-# Whom to believe when Redis or a database shows a certificate.
+# CA certificates for verifying Redis and database servers.
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /out/bin/serverv2 /usr/local/bin/serverv2
 COPY --from=build --chown=10001:10001 /out/data /data
@@ -39,9 +39,9 @@ USER 10001:10001
 WORKDIR /data
 VOLUME /data
 ENV DATA_DIR=/data BIND_HOST=0.0.0.0
-# Players; other nodes.
+# The player port and the peer port.
 EXPOSE 8102 18102
-# What /ready says: not while it waits for other nodes, nor when it drains.
+# Same result as /ready: unhealthy while the node waits for other nodes or drains.
 HEALTHCHECK --interval=2s --timeout=3s --start-period=30s --retries=3 CMD ["serverv2", "ready", "--timeout", "2"]
 ENTRYPOINT ["serverv2"]
 CMD ["run"]

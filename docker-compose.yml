@@ -1,23 +1,23 @@
-# Three nodes, a balancer in front of them, and a Redis for other services to look into.
+# Three nodes, a load balancer in front of them, and a Redis that other services can read.
 #
 #   printf 'JWT_SECRET=%s\nCLUSTER_SECRET=%s\nREDIS_PASSWORD=%s\n' $(openssl rand -hex 32) $(openssl rand -hex 32) \
 #     $(openssl rand -hex 32) > .env
 #   docker compose up --detach --wait
 #
-# Players come to port 8102. With your players in PostgreSQL: `--profile database`, and in .env
-# POSTGRES_PASSWORD=… and DATABASE_URL=postgres://postgres:…@postgres/postgres.
+# Players connect to port 8102. To store players in PostgreSQL, add `--profile database`, and set POSTGRES_PASSWORD=…
+# and DATABASE_URL=postgres://postgres:…@postgres/postgres in .env.
 #
-# With a board and alerts: `--profile watch`, and in .env GRAFANA_PASSWORD=…. Then Grafana is at http://127.0.0.1:3000
-# (user admin), Prometheus at http://127.0.0.1:9090. docs/monitoring.md has more.
+# For a dashboard and alerts, add `--profile watch`, and set GRAFANA_PASSWORD=… in .env. Grafana is then at
+# http://127.0.0.1:3000 (user admin), and Prometheus at http://127.0.0.1:9090. See docs/monitoring.md.
 #
-# Any one node may be killed or stopped; `docker compose up --detach --build` after a change is no rolling
-# upgrade: give one service after the other (`up --detach --no-deps game1`, and wait until it is healthy).
+# The cluster tolerates the loss of any one node. `docker compose up --detach --build` is not a rolling upgrade. After a
+# change, restart one service at a time (`up --detach --no-deps game1`), and wait until it is healthy.
 
 x-node: &node
   image: ${SERVERV2_IMAGE:-serverv2:local}
   build: .
   restart: unless-stopped
-  # Longer than a node that drains needs (DRAIN_NOTICE, DRAIN_PERIOD, then 10 s).
+  # Must exceed the time that a drain can take (DRAIN_NOTICE + DRAIN_PERIOD + 10 s).
   stop_grace_period: 20s
   read_only: true
   cap_drop: [ALL]
@@ -35,13 +35,13 @@ x-settings: &settings
   PEERS: 1=game1:18102,2=game2:18102,3=game3:18102
   JWT_SECRET: ${JWT_SECRET:?set it in .env, to 32 random characters or more}
   CLUSTER_SECRET: ${CLUSTER_SECRET:?set it in .env, to 16 random characters or more}
-  # They speak over a network of this machine alone.
+  # Peer traffic stays on a private network on this host.
   PEER_TLS: "off"
   REDIS_URL: redis://:${REDIS_PASSWORD:?set it in .env, to letters and digits}@redis:6379
   DATABASE_URL: ${DATABASE_URL:-}
-  # Where the balancer asks how much a node takes.
+  # Port for the load balancer's agent checks, which report a node's spare capacity.
   AGENT_BIND: 0.0.0.0:9102
-  # The balancer, and nobody else: whose word about a client's address is taken.
+  # Trust forwarded client addresses only from the load balancer.
   TRUST_PROXY: &balancer ${CLUSTER_NETWORK:-10.81.2}.2
   CORS_ORIGIN: ${CORS_ORIGIN:-}
 
@@ -75,10 +75,10 @@ services:
     networks:
       cluster: { ipv4_address: *balancer }
 
-  # No node waits for it, and none loses anything with it.
+  # The nodes do not wait for Redis, and lose no data if it fails.
   redis:
     image: ${REDIS_IMAGE:-redis:7-bookworm}
-    # An eviction would drop keys of the mirror silently.
+    # Eviction would silently drop keys of the mirror.
     command: ["redis-server", "--requirepass", "${REDIS_PASSWORD}", "--maxmemory", "256mb", "--maxmemory-policy", "noeviction", "--dir", "/data"]
     restart: unless-stopped
     mem_limit: 512m
@@ -97,7 +97,7 @@ services:
     image: ${POSTGRES_IMAGE:-postgres:17-bookworm}
     environment:
       POSTGRES_PASSWORD: ${POSTGRES_PASSWORD:-}
-      # Where the volume is; images from 18 on would put it elsewhere.
+      # Matches the volume's mount point. Images from version 18 on use a different default.
       PGDATA: /var/lib/postgresql/data
     restart: unless-stopped
     mem_limit: 1g
@@ -110,7 +110,7 @@ services:
     volumes: ["postgres:/var/lib/postgresql/data"]
     networks: [cluster]
 
-  # Whoever reaches it can read all metrics: it asks for no password.
+  # Prometheus has no authentication: anyone who can reach it can read all metrics.
   prometheus:
     profiles: [watch]
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
@@ -129,10 +129,10 @@ services:
   grafana:
     profiles: [watch]
     image: ${GRAFANA_IMAGE:-grafana/grafana:12.1.0}
-    # Without a password it would take its well-known one.
+    # Refuse to start without a password, because Grafana would use its well-known default.
     entrypoint: ["sh", "-c", "[ -n \"$$GF_SECURITY_ADMIN_PASSWORD\" ] || { echo 'set GRAFANA_PASSWORD in .env' >&2; exit 1; }; exec /run.sh"]
     environment:
-      # Counts at the first start alone; later it is changed in Grafana.
+      # Applies only at the first start. Afterwards, change the password in Grafana.
       GF_SECURITY_ADMIN_PASSWORD: ${GRAFANA_PASSWORD:-}
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/provisioning/dashboards/serverv2.json
       GF_ANALYTICS_REPORTING_ENABLED: "false"
@@ -144,7 +144,7 @@ services:
       test: ["CMD", "wget", "-q", "-O", "/dev/null", "http://127.0.0.1:3000/api/health"]
       interval: 5s
       timeout: 2s
-      # Its first start makes its own database.
+      # Grafana creates its database at the first start.
       start_period: 60s
     ports: ["${WATCH_BIND:-127.0.0.1}:${GRAFANA_PORT:-3000}:3000"]
     volumes:
@@ -157,8 +157,8 @@ networks:
   cluster:
     ipam:
       config:
-        # CLUSTER_NETWORK in .env, the first three numbers, if another network of this machine has these. All but the balancer get
-        # addresses of the upper half.
+        # If this subnet is in use on the host, set CLUSTER_NETWORK in .env to the first three octets of another. All
+        # services except the load balancer get addresses in the upper half.
         - { subnet: "${CLUSTER_NETWORK:-10.81.2}.0/24", ip_range: "${CLUSTER_NETWORK:-10.81.2}.128/25" }
 
 volumes:

@@ -1,7 +1,7 @@
-# Three nodes on Kubernetes 1.28 or newer. docs/deploy.md says how to make the Secret, to look, to upgrade and to grow.
-# The tests start nodes with the variables of this file, and ask them what its probes ask (tests/py/test_kubernetes.py).
+# Three nodes on Kubernetes 1.28 or newer. docs/deploy.md explains how to create the Secret, check the status, upgrade
+# and scale. The tests (tests/py/test_kubernetes.py) start nodes with this file's variables and run its probes.
 
-# Players, or the ingress in front of them, come here.
+# Entry point for players, or for the ingress in front of the nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -9,12 +9,12 @@ metadata:
   labels: { app: serverv2 }
 spec:
   selector: { app: serverv2 }
-  # Clients that poll must come back to their node. An ingress that goes to pods directly needs a cookie for that.
+  # Polling clients need sticky sessions. An ingress that routes directly to pods needs a cookie for that.
   sessionAffinity: ClientIP
   ports:
     - { name: http, port: 8102, targetPort: http }
 ---
-# Gives each pod a name that stays when its address changes: serverv2-1.serverv2-nodes and so on.
+# Gives each pod a stable DNS name: serverv2-1.serverv2-nodes and so on.
 apiVersion: v1
 kind: Service
 metadata:
@@ -23,7 +23,7 @@ metadata:
 spec:
   selector: { app: serverv2 }
   clusterIP: None
-  # Nodes are ready only when they have found each other.
+  # Nodes must be able to reach each other before they can become ready.
   publishNotReadyAddresses: true
   ports:
     - { name: peers, port: 18102, targetPort: peers }
@@ -36,22 +36,22 @@ metadata:
 spec:
   serviceName: serverv2-nodes
   replicas: 3
-  # Numbers of nodes begin with 1.
+  # Node ids start at 1.
   ordinals: { start: 1 }
   selector:
     matchLabels: { app: serverv2 }
-  # A new cluster forms when all its nodes are up. Updates go one by one all the same.
+  # A new cluster forms only when all its nodes are up. Updates still replace one pod at a time.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
-  # Balancers find a node that came back before the next one goes.
+  # Lets load balancers detect a restarted node before the next one stops.
   minReadySeconds: 5
   template:
     metadata:
       labels: { app: serverv2 }
     spec:
-      # Longer than DRAIN_NOTICE + DRAIN_PERIOD + 10 s, and than 15 s.
+      # Must exceed both DRAIN_NOTICE + DRAIN_PERIOD + 10 s and 15 s.
       terminationGracePeriodSeconds: 30
-      # Else each Service here sets variables, some with the names of settings, such as REDIS_PORT.
+      # Service links would set variables that clash with settings, such as REDIS_PORT.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -59,11 +59,11 @@ spec:
         runAsUser: 10001
         runAsGroup: 10001
         runAsNonRoot: true
-        # Volumes belong to root otherwise.
+        # Without this, volumes are owned by root.
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: { type: RuntimeDefault }
-      # One machine that dies takes one node with it, if there are three.
+      # With three or more hosts, the loss of one host affects only one node.
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -77,8 +77,8 @@ spec:
             matchLabels: { app: serverv2 }
       containers:
         - name: serverv2
-          # As you have pushed it to your registry: registry.example/serverv2:0.1.0.
-          image: serverv2:0.1.0
+          # The image in your registry, such as registry.example/serverv2:0.3.0.
+          image: serverv2:0.3.0
           ports:
             - { name: http, containerPort: 8102 }
             - { name: peers, containerPort: 18102 }
@@ -96,26 +96,26 @@ spec:
             - name: JWT_SECRET
               valueFrom:
                 secretKeyRef: { name: serverv2, key: JWT_SECRET }
-            # Only while the other one is exchanged.
+            # Set only while JWT_SECRET is being rotated.
             - name: JWT_SECRET_PREVIOUS
               valueFrom:
                 secretKeyRef: { name: serverv2, key: JWT_SECRET_PREVIOUS, optional: true }
             - name: CLUSTER_SECRET
               valueFrom:
                 secretKeyRef: { name: serverv2, key: CLUSTER_SECRET }
-            # Your ingress, whose word about a player's address is taken: the network of its pods, like 10.244.0.0/16.
+            # The pod network of your ingress, such as 10.244.0.0/16. Its forwarded client addresses are trusted.
             - name: TRUST_PROXY
               value: ""
-            # Where your web pages come from, like https://game.example.
+            # The origins of your web clients, such as https://game.example.
             - name: CORS_ORIGIN
               value: ""
-          # A node that replays a long log has five minutes before it is taken for dead.
+          # Allows five minutes for a node to replay a long Raft log.
           startupProbe:
             httpGet: { path: /health, port: http }
             periodSeconds: 2
             failureThreshold: 150
             timeoutSeconds: 2
-          # Not /ready: a node that waits for the others must not be restarted for it.
+          # Do not use /ready here: a node must not be restarted while it waits for the other nodes.
           livenessProbe:
             httpGet: { path: /health, port: http }
             periodSeconds: 10
@@ -126,8 +126,9 @@ spec:
             periodSeconds: 1
             failureThreshold: 2
             timeoutSeconds: 2
-          # Like the SIGTERM that follows, but may be repeated: a second signal ends a node at once. The command ends with
-          # its container, so an event FailedPreStopHook with exit code 137 is as it should be.
+          # Equivalent to the SIGTERM that follows, but safe to repeat, whereas a second signal stops a node
+          # immediately. The command is killed with its container, so a FailedPreStopHook event with exit code 137 is
+          # expected.
           lifecycle:
             preStop:
               exec:
@@ -138,13 +139,13 @@ spec:
             capabilities: { drop: [ALL] }
           resources:
             requests: { cpu: 500m, memory: 1Gi }
-            # No limit of the processor: a leader that is held back for a moment loses the lead.
+            # No CPU limit: a leader that is throttled even briefly loses leadership.
             limits: { memory: 2Gi }
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: backups, mountPath: /backups }
       volumes:
-        # For `serverv2 backup`, until you have copied the file: this goes with the pod.
+        # Temporary space for `serverv2 backup`. Copy the file out, because this volume is deleted with the pod.
         - name: backups
           emptyDir: {}
   volumeClaimTemplates:
@@ -155,7 +156,7 @@ spec:
         resources:
           requests: { storage: 10Gi }
 ---
-# Whoever empties machines takes one node at a time, so that a majority stays.
+# Limits evictions to one node at a time, which preserves the majority.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -166,7 +167,7 @@ spec:
   selector:
     matchLabels: { app: serverv2 }
 ---
-# Nobody but nodes reaches the port for peers.
+# Only the nodes can reach the peer port.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
