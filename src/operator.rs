@@ -1,9 +1,7 @@
-//! What an operator may see and do while the cluster runs, whichever way he comes: by command over the control socket
-//! (`control`) or by browser (`console`).
+//! Operator API of a running cluster, shared by the control socket (`control`) and the browser console (`console`).
 //!
-//! Everything seen is read from this node's replica, so any node can be asked. Lists are bounded: they show
-//! [`ROWS_MAX`] rows and say how many there are. Each thing that is done is a line of the log with the field
-//! `operator`, and an event of [`History`].
+//! All queries read this node's state machine, so any node can serve them. Lists return at most [`ROWS_MAX`] rows,
+//! together with the total. Every action is logged with the field `operator`, and recorded as an event in [`History`].
 
 use std::sync::Arc;
 
@@ -35,32 +33,32 @@ pub(crate) use queue::Queue;
 pub(crate) use refusal::Refusal;
 pub(crate) use rooms::{RoomRow, Rooms};
 
-/// Rows of one answer.
+/// Maximum number of rows in a response.
 const ROWS_MAX: usize = 200;
 
-/// Who acts, for the log.
+/// Name of the acting operator, for the logs.
 #[derive(Clone, Debug)]
 pub(crate) struct Operator(pub(crate) Arc<str>);
 
 impl Operator {
-    /// Whoever may use the data folder.
+    /// Returns the identity of control socket users, who are authorised by their access to the data directory.
     pub(crate) fn of_folder() -> Self {
         Self("the control socket".into())
     }
 }
 
-/// What the routes stand on.
+/// Shared state of the operator routes.
 #[derive(Clone)]
 pub(crate) struct Desk {
-    /// The node's parts.
+    /// The node's components.
     pub(crate) app: Arc<App>,
-    /// What has happened as this node saw it.
+    /// Recent history, as observed by this node.
     pub(crate) history: Arc<History>,
 }
 
 type Answer<T> = Result<Json<T>, Refusal>;
 
-/// What may be looked at.
+/// Returns the read-only routes.
 pub(crate) fn views(desk: Desk) -> Router {
     Router::new()
         .route("/v1/overview", get(see_overview))
@@ -77,7 +75,7 @@ pub(crate) fn views(desk: Desk) -> Router {
         .with_state(desk)
 }
 
-/// What may be done. Each request must have an [`Operator`] among its extensions.
+/// Returns the routes that perform actions. Each request must have an [`Operator`] extension.
 pub(crate) fn deeds(desk: Desk) -> Router {
     Router::new()
         .route("/v1/leader", post(transfer))
@@ -94,19 +92,19 @@ pub(crate) fn deeds(desk: Desk) -> Router {
         .with_state(desk)
 }
 
-/// Which of many rows.
+/// Query parameters for filtering and paging.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Wanted {
-    /// `live` or `ended`, of rooms; all if it is not said.
+    /// Room filter, `live` or `ended`. All rooms if absent.
     pub(crate) state: Option<String>,
-    /// A part of a player's name.
+    /// Part of a player's name.
     pub(crate) search: Option<String>,
     /// Rows to skip.
     pub(crate) offset: u64,
-    /// Milliseconds since 1970: only what is later.
+    /// Only return later items. In milliseconds since the Unix epoch.
     pub(crate) since: u64,
-    /// Number of the first message of a battle that is wanted.
+    /// Sequence id of the first battle message to return.
     pub(crate) from: u64,
     pub(crate) limit: Option<usize>,
 }

@@ -1,41 +1,42 @@
-//! Pages of `docs/` with parts that are made of what the code knows. A test beside each source compares them, so no
-//! page can be stale.
+//! Test helpers for the generated sections of pages in `docs/`. A test next to each source checks its section, so no
+//! page can go stale.
 
 use std::fs;
 use std::path::Path;
 
-/// Writes the parts of all pages anew; the tests' names end so.
+/// Command that regenerates all pages. It selects tests by the suffix of their names.
 const RENEW: &str = "UPDATE_GOLDENFILES=1 cargo test --locked --workspace -- on_its_page";
 
-/// Where a page of `docs/` is.
+/// Reads a page in `docs/`.
 fn read(page: &str) -> String {
-    fs::read_to_string(path(page)).expect("the page is there")
+    fs::read_to_string(path(page)).expect("the page exists")
 }
 
-/// Fails unless a page has these parts, each between the marks with its name; or puts them there.
+/// Asserts that a page contains these sections, each between the markers with its name. With `UPDATE_GOLDENFILES`,
+/// writes them instead.
 pub(crate) fn check(page: &str, parts: &[(&str, String)]) {
     let found = read(page);
     let right = parts.iter().fold(found.clone(), |text, (name, part)| {
         let (begin, end) = (format!("<!-- made of the code: {name} -->"), "<!-- until here -->");
-        let (head, rest) = text.split_once(&begin).expect("the part's mark is on the page");
-        let (_, tail) = rest.split_once(end).expect("the part has an end");
+        let (head, rest) = text.split_once(&begin).expect("the page has the section's start marker");
+        let (_, tail) = rest.split_once(end).expect("the page has the section's end marker");
         format!("{head}{begin}\n\n{}\n\n{end}{tail}", part.trim_end())
     });
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(path(page), right).expect("the page can be written");
     } else {
-        assert!(found == right, "docs/{page} is stale. This writes it anew: {RENEW}");
+        assert!(found == right, "docs/{page} is stale. Regenerate it with: {RENEW}");
     }
 }
 
-/// Fails unless a page is this JSON document; or makes it so.
+/// Asserts that a page equals this JSON document. With `UPDATE_GOLDENFILES`, writes it instead.
 pub(crate) fn check_document(page: &str, document: &[u8]) {
-    let right: serde_json::Value = serde_json::from_slice(document).expect("it is JSON");
+    let right: serde_json::Value = serde_json::from_slice(document).expect("the document is valid JSON");
     if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
         fs::write(path(page), format!("{right:#}\n")).expect("the page can be written");
     } else {
-        let found: serde_json::Value = serde_json::from_str(&read(page)).expect("it is JSON");
-        assert!(found == right, "docs/{page} is stale. This writes it anew: {RENEW}");
+        let found: serde_json::Value = serde_json::from_str(&read(page)).expect("the page is valid JSON");
+        assert!(found == right, "docs/{page} is stale. Regenerate it with: {RENEW}");
     }
 }
 
@@ -43,7 +44,7 @@ fn path(page: &str) -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(page)
 }
 
-/// A plain text for a cell of a table: nothing in it means anything to Markdown but code in backticks.
+/// Escapes text for a Markdown table cell, keeping code spans in backticks.
 pub(crate) fn cell(text: &str) -> String {
     let part = |(at, part): (usize, &str)| match at % 2 {
         0 => ['\\', '|', '*', '<']
@@ -54,7 +55,7 @@ pub(crate) fn cell(text: &str) -> String {
     text.split('`').enumerate().map(part).collect()
 }
 
-/// A value for a cell of a table, as it is typed.
+/// Formats a value as a code span for a Markdown table cell.
 pub(crate) fn code(text: &str) -> String {
     format!("`{}`", text.replace('|', "\\|"))
 }

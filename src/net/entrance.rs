@@ -1,12 +1,12 @@
-//! What a connection begins with, before any HTTP.
+//! Protocol detection at the start of a connection, before HTTP.
 //!
-//! | First bytes | What they are |
+//! | First bytes | Protocol |
 //! |---|---|
-//! | `PROXY `, or the signature of version 2 | the word of a proxy for whom it connects (PROXY protocol); believed of trusted proxies |
+//! | `PROXY `, or the version 2 signature | PROXY protocol header with the client's address; only accepted from trusted proxies |
 //! | 0x16 | TLS, if the port has a certificate |
-//! | all else | HTTP |
+//! | anything else | HTTP |
 //!
-//! No two of them can be mistaken for each other, so one port takes all. Where none but HTTP can come, nothing is looked at.
+//! These are unambiguous, so one port accepts all of them. Detection is skipped if only HTTP is possible.
 
 use std::io;
 use std::pin::Pin;
@@ -21,27 +21,27 @@ use tokio_rustls::server::TlsStream;
 use super::Connection;
 use crate::certificates::PublicTls;
 
-/// Both versions of the PROXY protocol begin so.
+/// Signatures of versions 1 and 2 of the PROXY protocol.
 const SIGNATURES: [&[u8]; 2] = [b"PROXY ", b"\r\n\r\n\0\r\nQUIT\n"];
-/// Longest such header: HAProxy's own bound for what it reads of one.
+/// Maximum size of a PROXY header, which matches HAProxy's own limit.
 pub(crate) const HEADER_BYTES_MAX: usize = 4_096;
-/// With this a TLS connection begins.
+/// First byte of a TLS handshake.
 const TLS: u8 = 0x16;
-/// Read at a time.
+/// Number of bytes read at a time.
 const PIECE: usize = 512;
 
-/// How the port may be entered.
+/// Configuration for accepting connections on the port.
 #[derive(Default)]
 pub(crate) struct Entrance {
-    /// Where no proxy in front speaks it.
+    /// TLS configuration, if no proxy terminates TLS.
     pub(crate) tls: Option<Arc<PublicTls>>,
-    /// Those whose word counts.
+    /// Networks of trusted proxies.
     pub(crate) proxies: Vec<Network>,
-    /// Connections that one address may have; 0: no limit.
+    /// Maximum number of connections per IP address, or 0 for no limit.
     pub(crate) per_address: usize,
 }
 
-/// A connection that is ready for HTTP.
+/// A stream that is ready for HTTP.
 pub(crate) enum Entered<S> {
     Plain(Rewound<S>),
     Secure(Box<TlsStream<Rewound<S>>>),
@@ -53,19 +53,19 @@ impl Entrance {
         self.proxies.iter().any(|network| network.contains(peer))
     }
 
-    /// Whether it is a proxy that has not said for whom it connects.
+    /// Whether the peer is a trusted proxy that has not reported a client address.
     pub(crate) fn is_proxy(&self, connection: &Connection) -> bool {
         connection.0.client.get().is_none() && self.trusts(connection)
     }
 
-    /// Whether plain HTTP is to be sent on to TLS: a certificate is there, and who asks is neither on this machine nor a
-    /// proxy.
+    /// Whether plain HTTP should be redirected to HTTPS: a certificate is configured, and the peer is neither local nor
+    /// a trusted proxy.
     pub(crate) fn wants_tls(&self, connection: &Connection) -> bool {
         let is_here = connection.0.peer.ip().to_canonical().is_loopback();
         self.tls.is_some() && !is_here && !self.trusts(connection)
     }
 
-    /// Reads what comes before HTTP.
+    /// Reads the PROXY header and performs the TLS handshake, where present.
     pub(crate) async fn enter<S>(
         &self,
         stream: S,
@@ -86,13 +86,13 @@ impl Entrance {
             return Ok(Entered::Plain(stream));
         }
         let secure = tls.now().accept(stream).await?;
-        // What it says from now on is HTTP, and it may take its time.
+        // The handshake is complete, so the idle timeout applies until the first request.
         connection.answered();
         Ok(Entered::Secure(Box::new(secure)))
     }
 }
 
-/// Notes for whom a proxy connects, if it says so; what else it has said stays to be read.
+/// Reads a PROXY header, if there is one, and records its client address. Other bytes stay buffered.
 async fn read_header<S: AsyncRead + Unpin>(
     stream: &mut Rewound<S>,
     connection: &Connection,
@@ -128,7 +128,7 @@ async fn read_header<S: AsyncRead + Unpin>(
     }
 }
 
-/// A stream of which something was read before its time.
+/// A stream with a buffer of bytes that were read ahead.
 pub(crate) struct Rewound<S> {
     said: Vec<u8>,
     at: usize,
@@ -136,7 +136,7 @@ pub(crate) struct Rewound<S> {
 }
 
 impl<S: AsyncRead + Unpin> Rewound<S> {
-    /// Reads some more; no: the client has closed it.
+    /// Reads more bytes into the buffer. Returns `false` if the client has closed the connection.
     async fn hear(&mut self) -> io::Result<bool> {
         let mut piece = [0; PIECE];
         let length = self.stream.read(&mut piece).await?;
@@ -217,7 +217,8 @@ mod tests {
         bytes
     }
 
-    /// Who has come, and what he has said behind that, if it comes in pieces of this size.
+    /// Sends `said` in chunks of `piece` bytes. Returns the detected client address and the bytes that follow the
+    /// header.
     async fn enter(peer: &str, said: &[u8], piece: usize) -> io::Result<(String, Vec<u8>)> {
         let connections = LocalConnections::new(1, None);
         let (near, mut far) = duplex(64 * 1024);
@@ -228,13 +229,13 @@ mod tests {
         let said = said.to_vec();
         let saying = tokio::spawn(async move {
             for piece in said.chunks(piece) {
-                // The other end may have had enough.
+                // The server side may already have closed the connection.
                 let _ = far.write_all(piece).await;
                 tokio::task::yield_now().await;
             }
         });
         let Entered::Plain(mut stream) = entrance.enter(stream, &connection).await? else {
-            panic!("there is no certificate");
+            panic!("TLS is not configured");
         };
         let mut rest = Vec::new();
         stream.read_to_end(&mut rest).await?;
@@ -263,7 +264,7 @@ mod tests {
             let (came, rest) = enter("10.1.1.1:9", said, 1).await.unwrap();
             assert_eq!((&*came, &*rest), ("10.1.1.1", said));
         }
-        // It asks for itself.
+        // The proxy connects on its own behalf.
         let own = [b"PROXY UNKNOWN\r\n", HTTP].concat();
         assert_eq!(enter("10.1.1.1:9", &own, 5).await.unwrap().0, "10.1.1.1");
     }
@@ -272,7 +273,7 @@ mod tests {
     async fn what_a_proxy_says_of_its_client_has_an_end() {
         for (bytes, is_taken) in [(HEADER_BYTES_MAX, true), (2 * HEADER_BYTES_MAX, false)] {
             let mut said = header(2, "203.0.113.9:5000");
-            // What it says more stands behind the addresses, and counts in the length.
+            // Extra data follows the addresses and counts towards the header length.
             said.resize(bytes, 0);
             said[14..16].copy_from_slice(&u16::try_from(bytes - 16).unwrap().to_be_bytes());
             let entered = enter("10.1.1.1:9", &[&said, HTTP].concat(), 4_096).await;

@@ -1,15 +1,15 @@
-//! How long a client may say nothing.
+//! Idle and read timeouts of client connections.
 //!
-//! | The client is about | It has |
+//! | Connection state | Timeout |
 //! |---|---|
-//! | nothing: between two requests, or before its first | `HTTP_IDLE_TIMEOUT`; by default [`IDLE`], and a proxy [`PROXY_IDLE`] |
-//! | the head of a request | [`HEAD_PATIENCE`] for all of it |
-//! | a request that is being answered, or a websocket | what whoever answers gives it |
+//! | idle, before or between requests | `HTTP_IDLE_TIMEOUT`; by default [`IDLE`], or [`PROXY_IDLE`] for a proxy |
+//! | receiving request headers | [`HEAD_PATIENCE`] for all of them |
+//! | handling a request, or a WebSocket | decided by the handler |
 //!
-//! A proxy sends the next player's request over a connection that was idle, and can't repeat a POST that met our closing
-//! it. So it is the proxy who has to close first: nginx and AWS do after 60 s, Google after 600, Cloudflare after 900. A
-//! proxy keeps some hundred connections at most, while each player's browser leaves one behind: those end sooner. Whose
-//! machine vanished is found by the kernel, which asks it ([`watch`]).
+//! A proxy reuses idle connections for other players' requests, and cannot retry a POST that races with this server
+//! closing the connection. The proxy must therefore close first: nginx and AWS do so after 60 s, Google after 600 s,
+//! and Cloudflare after 900 s. A proxy keeps a few hundred connections at most, whereas every player's browser leaves
+//! one open, so those time out sooner. TCP keep-alive detects hosts that have disappeared ([`watch`]).
 
 use std::time::Duration;
 
@@ -19,21 +19,22 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-/// Time between two requests of a client that tells of no proxy; it may be one all the same.
+/// Idle timeout for a client that sends no proxy headers. It may still be a proxy.
 pub(crate) const IDLE: Duration = Duration::from_secs(75);
-/// The same where a proxy tells of itself.
+/// Idle timeout for a client that sends proxy headers.
 const PROXY_IDLE: Duration = Duration::from_secs(920);
-/// Time for the head of a request to arrive.
+/// Timeout for receiving the headers of a request.
 pub(crate) const HEAD_PATIENCE: Duration = Duration::from_secs(30);
-/// Silence after which the kernel asks whether the other machine is there, and how often it does.
+/// TCP keep-alive settings: idle time before the first probe, interval between probes, and number of probes.
 const KEEPALIVE: Duration = Duration::from_secs(45);
 const KEEPALIVE_PERIOD: Duration = Duration::from_secs(10);
 const KEEPALIVE_TRIES: u32 = 4;
-/// What proxies add to the requests that they pass on.
+/// Headers that proxies add to the requests that they forward.
 const OF_PROXIES: [&str; 6] =
     ["forwarded", "via", "x-forwarded-for", "x-forwarded-host", "x-forwarded-proto", "x-real-ip"];
 
-/// Lets the kernel end the connection some 85 s after the other machine has vanished, also with something on its way.
+/// Makes the kernel close the connection about 85 s after the remote host disappears, even with unacknowledged data in
+/// flight.
 pub(crate) fn watch(stream: &TcpStream) -> std::io::Result<()> {
     let socket = SockRef::from(stream);
     let asking = TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE_PERIOD);
@@ -43,17 +44,17 @@ pub(crate) fn watch(stream: &TcpStream) -> std::io::Result<()> {
     Ok(())
 }
 
-/// What is heard of one client. Behind a lock, because its requests and its bytes are seen by different parts.
+/// Tracks a connection's read deadline. It has a lock, because the HTTP layer and the stream both update it.
 pub(super) struct Silence(Mutex<Heard>);
 
 struct Heard {
     about: About,
-    /// What the settings say.
+    /// Configured idle timeout.
     idle: Option<Duration>,
     is_proxy: bool,
 }
 
-/// What the client is about, and until when that may last.
+/// State of a connection, with its deadline.
 enum About {
     Nothing(Instant),
     Head(Instant),
@@ -61,13 +62,13 @@ enum About {
 }
 
 impl Silence {
-    /// Of a client that has just connected.
+    /// Creates the timer for a new connection.
     pub(super) fn new(idle: Option<Duration>) -> Self {
         let about = About::Nothing(Instant::now() + idle.unwrap_or(IDLE));
         Self(Mutex::new(Heard { about, idle, is_proxy: false }))
     }
 
-    /// Some bytes came.
+    /// Records that bytes were received.
     pub(super) fn break_off(&self) {
         let about = &mut self.0.lock().about;
         if let About::Nothing(_) = about {
@@ -75,19 +76,19 @@ impl Silence {
         }
     }
 
-    /// A whole head of a request came.
+    /// Records that the headers of a request are complete.
     pub(super) fn ask(&self, headers: &HeaderMap) {
         let mut heard = self.0.lock();
         heard.about = About::Request;
         heard.is_proxy |= OF_PROXIES.iter().any(|name| headers.contains_key(*name));
     }
 
-    /// The request has its answer, which may still be on its way.
+    /// Records that the response is ready. It may still be in transit.
     pub(super) fn answered(&self) {
         self.0.lock().begin();
     }
 
-    /// The client took a part of an answer; true if its silence begins anew with that.
+    /// Records that part of a response was written. Returns `true` if that restarted the idle timeout.
     pub(super) fn took(&self) -> bool {
         let mut heard = self.0.lock();
         let is_idle = matches!(heard.about, About::Nothing(_));
@@ -97,7 +98,7 @@ impl Silence {
         is_idle
     }
 
-    /// When it has lasted too long.
+    /// Returns the current read deadline, if there is one.
     pub(super) fn until(&self) -> Option<Instant> {
         match self.0.lock().about {
             About::Nothing(until) | About::Head(until) => Some(until),

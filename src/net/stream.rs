@@ -1,4 +1,4 @@
-//! The stream of a connection, which can be cut from outside, and cuts itself where nobody is at its other end.
+//! A connection's stream, which other tasks can close, and which closes itself on a read or write timeout.
 
 use std::io;
 use std::pin::Pin;
@@ -11,13 +11,13 @@ use tokio::time::{Sleep, sleep, sleep_until};
 
 use super::{Connection, Place};
 
-/// A stream that its [`Connection`] can cut.
+/// A stream that can be closed through its [`Connection`].
 pub struct CutStream<S> {
     stream: S,
     connection: Connection,
-    /// Runs while a write waits.
+    /// Timer that runs while a write is blocked.
     stalled: Option<Pin<Box<Sleep>>>,
-    /// Runs while the client says nothing and should.
+    /// Timer for the read deadline.
     silent: Option<Pin<Box<Sleep>>>,
     place: Place,
 }
@@ -27,21 +27,21 @@ impl<S> CutStream<S> {
         Self { stream, connection, stalled: None, silent: None, place }
     }
 
-    /// Its handle.
+    /// Returns the connection's handle.
     pub fn connection(&self) -> &Connection {
         &self.connection
     }
 
     fn check(&self, waker: &AtomicWaker, context: &Context<'_>) -> io::Result<()> {
-        // Registered before looking: a cut in between wakes this task.
+        // Register before checking, so that a concurrent close wakes this task.
         waker.register(context.waker());
         if self.connection.is_cut() {
-            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the server cut it"));
+            return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the server closed the connection"));
         }
         Ok(())
     }
 
-    /// What a write came to, unless it has waited for too long.
+    /// Passes on the result of a write, or fails it if it has been blocked for too long.
     fn written(
         &mut self,
         context: &mut Context<'_>,
@@ -58,9 +58,9 @@ impl<S> CutStream<S> {
         let stalled = self.stalled.get_or_insert_with(|| Box::pin(sleep(patience)));
         ready!(stalled.as_mut().poll(context));
         self.place.connections.stalled.fetch_add(1, Ordering::Relaxed);
-        // For the reader, too: it would wait for a client that only sends.
+        // Also fail the reader, which would otherwise keep serving a client that only sends.
         self.connection.close();
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client does not read")))
+        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client is not reading")))
     }
 }
 
@@ -87,7 +87,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for CutStream<S> {
             silent.as_mut().reset(until);
         }
         ready!(silent.as_mut().poll(context));
-        // Nothing came: for whoever reads, the client has closed it.
+        // The read deadline has passed. Report end of file, as if the client had closed the connection.
         Poll::Ready(Ok(()))
     }
 }

@@ -1,4 +1,4 @@
-//! What an operator does: each is a line of the log with his name, and an event that the console shows.
+//! Operator actions. Each is logged with the operator's name, and recorded as an event that the console shows.
 
 use std::time::Duration;
 
@@ -15,31 +15,31 @@ use super::{Desk, Operator, Refusal};
 use crate::announce::{Announcement, Heard, NotSent, To};
 use crate::rest::{self, NotErased, Receipt};
 
-/// Time for another node to take the lead.
+/// Timeout for a leadership transfer.
 const TRANSFER_PATIENCE: Duration = Duration::from_secs(10);
-/// Tries to close a room whose players go on choosing.
+/// Number of attempts to close a room whose players keep submitting inputs.
 const CLOSE_TRIES: usize = 50;
 
-/// What was done: a sentence.
+/// Result of an action, as a sentence.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Done {
     pub(crate) message: String,
 }
 
-/// Who should lead; any other voter, if it is not said.
+/// The new leader. Any other voter if absent.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct NewLeader {
     #[serde(default)]
     pub(super) to: Option<u64>,
 }
 
-/// Another player: by his id, or by a name that only he has.
+/// Another player, by id or unique name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Other {
     pub(crate) other: String,
 }
 
-/// An event for players.
+/// An event to announce to players.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Announced {
     pub(crate) to: To,
@@ -67,15 +67,16 @@ pub(super) async fn drain(desk: &Desk, by: &Operator, node: u64) -> Result<Done,
         .cluster
         .read(|machine, _| machine.nodes().any(|member| member.id == NodeId(node) && member.live));
     if !is_live.value {
-        return Err(Refusal::unknown("NODE_UNKNOWN", format!("no node {node} serves now")));
+        return Err(Refusal::unknown("NODE_UNKNOWN", format!("node {node} is not live")));
     }
     let heard = desk.app.announcer.drain(NodeId(node)).await;
     let Heard { nodes, of } = heard.map_err(|error| not_sent(&error))?;
     let message = if nodes == of {
-        format!("node {node} was asked to drain and stop")
+        format!("requested that node {node} drain and stop")
     } else {
         format!(
-            "node {node} was asked to drain and stop; {nodes} of {of} nodes have heard: look whether it does"
+            "requested that node {node} drain and stop; the request reached only {nodes} of {of} nodes, so check \
+             that it does"
         )
     };
     Ok(desk.done(by, message))
@@ -86,10 +87,10 @@ pub(super) async fn kick(desk: &Desk, by: &Operator, player: &str) -> Result<Don
     let heard = desk.app.announcer.disconnect(player.id).await;
     let Heard { nodes, of } = heard.map_err(|error| not_sent(&error))?;
     let (name, id) = (player.name.escape_debug(), player.id);
-    Ok(desk.done(by, format!("{name} ({id}) was disconnected by {nodes} of {of} nodes")))
+    Ok(desk.done(by, format!("{name} ({id}) was disconnected on {nodes} of {of} nodes")))
 }
 
-/// Has two players paired no longer, as if one had blocked the other himself; or lets them meet again.
+/// Blocks or unblocks another player on a player's behalf. Blocked players are not matched with each other.
 pub(super) async fn block(
     desk: &Desk,
     by: &Operator,
@@ -99,7 +100,7 @@ pub(super) async fn block(
 ) -> Result<Done, Refusal> {
     let (player, other) = (account(&desk.app, player).await?, account(&desk.app, other).await?);
     if player.id == other.id {
-        return Err(Refusal::new("SAME_PLAYER", "a player can't block himself"));
+        return Err(Refusal::new("SAME_PLAYER", "a player cannot block themselves"));
     }
     let command = BlockPlayer { by: player.id, whom: other.id, blocked };
     desk.app.cluster.propose(command, None).await.map_err(|error| match error {
@@ -108,7 +109,7 @@ pub(super) async fn block(
             Refusal::new(full.code(), text)
         }
         ProposeError::Rejected(older @ Rejection::NotEverywhere) => {
-            let text = "blocks come with a higher behaviour level: `serverv2 cluster upgrade`";
+            let text = "blocks require a higher feature level: run `serverv2 cluster upgrade`";
             Refusal::new(older.code(), text)
         }
         other => Refusal::proposal(&other),
@@ -116,13 +117,13 @@ pub(super) async fn block(
     let [player, other] =
         [&player, &other].map(|it| format!("{} ({})", it.name.escape_debug(), it.id));
     let message = match blocked {
-        true => format!("{player} has blocked {other}: they are not paired from now on"),
-        false => format!("{player} has not blocked {other} any more"),
+        true => format!("{player} has blocked {other}: they will no longer be matched"),
+        false => format!("{player} no longer blocks {other}"),
     };
     Ok(desk.done(by, message))
 }
 
-/// What was erased, as a sentence and for programs.
+/// Result of erasing a player, as a sentence and as a machine-readable receipt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Erased {
     pub(crate) message: String,
@@ -130,22 +131,22 @@ pub(crate) struct Erased {
     pub(crate) receipt: Receipt,
 }
 
-/// All data of a player, as he would get it himself.
+/// Exports all of a player's data, exactly as the player would receive it.
 pub(super) async fn take_data(
     desk: &Desk,
     by: &Operator,
     player: &str,
 ) -> Result<Response, Refusal> {
     let player = account(&desk.app, player).await?;
-    desk.done(by, format!("the data of player {} were taken out", player.id));
+    desk.done(by, format!("the data of player {} was exported", player.id));
     let body = rest::export(desk.app.clone(), player).await?;
     Ok(([(CONTENT_TYPE, "application/json")], body).into_response())
 }
 
-/// Forgets a player. His name is not in the log, which would keep it.
+/// Erases a player. Their name is not logged, because the logs would retain it.
 pub(super) async fn erase(desk: &Desk, by: &Operator, player: &str) -> Result<Erased, Refusal> {
     let id = match player.parse() {
-        // What was begun goes on also when his account is gone.
+        // An id is accepted without an account, so that an interrupted erasure can be resumed.
         Ok(id) => id,
         Err(_) => account(&desk.app, player).await?.id,
     };
@@ -165,7 +166,7 @@ pub(super) async fn erase(desk: &Desk, by: &Operator, player: &str) -> Result<Er
     Ok(Erased { message, receipt })
 }
 
-/// Ends a battle without a winner.
+/// Aborts a battle without a winner.
 pub(super) async fn close(desk: &Desk, by: &Operator, id: &str) -> Result<Done, Refusal> {
     let unknown = || Refusal::unknown("ROOM_UNKNOWN", format!("there is no room {id}"));
     let room: RoomId = id.parse().map_err(|_| unknown())?;
@@ -176,18 +177,18 @@ pub(super) async fn close(desk: &Desk, by: &Operator, id: &str) -> Result<Done, 
             .read(|machine, _| machine.room(room).map(|room| (room.is_live(), room.last_number())));
         let (is_live, after) = last.value.ok_or_else(unknown)?;
         if !is_live {
-            return Err(Refusal::new("BATTLE_OVER", format!("the battle of room {id} is over")));
+            return Err(Refusal::new("BATTLE_OVER", format!("the battle in room {id} has ended")));
         }
         match desk.app.cluster.propose(AbortBattle { room, after }, None).await {
             Ok(_) => {
                 return Ok(desk.done(by, format!("room {id} was closed; its battle has no winner")));
             }
-            // A player was quicker.
+            // A player's input was committed first.
             Err(ProposeError::Rejected(Rejection::Overtaken)) => {}
             Err(error) => return Err(Refusal::proposal(&error)),
         }
     }
-    let text = format!("the players of room {id} went on choosing: try again");
+    let text = format!("the players in room {id} kept submitting inputs: try again");
     Err(Refusal::for_now("OVERTAKEN", text))
 }
 
@@ -199,7 +200,7 @@ pub(super) async fn announce(
     let allowed = &desk.app.settings.announce.events;
     if !allowed.contains(&event) {
         let text = format!(
-            "{event:?} may not be announced; allowed by ANNOUNCE_EVENTS: {}",
+            "{event:?} cannot be announced; ANNOUNCE_EVENTS allows: {}",
             allowed.join(", ")
         );
         return Err(Refusal::new("EVENT_NOT_ALLOWED", text));
@@ -211,7 +212,7 @@ pub(super) async fn announce(
     };
     let heard = desk.app.announcer.announce(Announcement { to, event: event.clone(), data }).await;
     let Heard { nodes, of } = heard.map_err(|error| not_sent(&error))?;
-    Ok(desk.done(by, format!("{event} was announced to {whom} by {nodes} of {of} nodes")))
+    Ok(desk.done(by, format!("{event} was announced to {whom} on {nodes} of {of} nodes")))
 }
 
 fn not_sent(error: &NotSent) -> Refusal {

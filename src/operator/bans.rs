@@ -1,4 +1,4 @@
-//! Bans as an operator sees and makes them.
+//! Operator routes for listing, creating and lifting bans.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::{Desk, Operator, ROWS_MAX, Refusal};
 use crate::bans::{self, Bans, NotBanned, Order};
 use crate::rest::App;
 
-/// One player, by his id or a name that only he has, or one network.
+/// Either a player, by id or unique name, or a network.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Whom {
@@ -19,24 +19,24 @@ pub(crate) struct Whom {
     pub(crate) network: Option<String>,
 }
 
-/// A ban that is wanted.
+/// A request to ban a player or network.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct WantedBan {
     #[serde(flatten)]
     pub(crate) whom: Whom,
     #[serde(default)]
     pub(crate) reason: String,
-    /// For how long; until somebody lifts it, if it is not said.
+    /// Duration of the ban. Until it is lifted if absent.
     #[serde(default)]
     pub(crate) seconds: Option<u64>,
 }
 
 impl Whom {
-    /// Who it is, and how people call him.
+    /// Resolves the target, and returns it with its display name.
     async fn find(&self, app: &App) -> Result<(Banned, String), Refusal> {
         match self {
             Self { player: Some(player), network: None } => {
-                // Somebody whose account is gone may be banned still.
+                // A player whose account no longer exists may still be banned.
                 if let (Ok(id), Ok(None)) = (player.parse::<PlayerId>(), known(app, player).await) {
                     return Ok((Banned::Player(id), player.clone()));
                 }
@@ -50,7 +50,7 @@ impl Whom {
                 })?;
                 Ok((Banned::Network(network), network.to_string()))
             }
-            _ => Err(super::invalid("name one player or one network".to_owned())),
+            _ => Err(super::invalid("specify either a player or a network".to_owned())),
         }
     }
 }
@@ -60,8 +60,7 @@ async fn known(app: &App, id: &str) -> Result<Option<()>, Refusal> {
     Ok(app.records.player(id).await?.map(drop))
 }
 
-/// Reads the bans that hold.
-/// From behind this one on, if one is named.
+/// Lists the active bans, starting after `after` if it is set.
 pub(super) async fn list(app: &App, after: &Whom) -> Result<Bans, Refusal> {
     let after = match after {
         Whom { player: None, network: None } => None,
@@ -78,9 +77,9 @@ pub(super) async fn put(desk: &Desk, by: &Operator, wanted: WantedBan) -> Result
     let order = Order { whom, lasts, reason, by: by.0.to_string() };
     let ended = bans::put(&desk.app.cluster, order).await.map_err(refused)?;
     let sessions = match ended {
-        0 => "nobody was connected".to_owned(),
-        1 => "one connection was ended".to_owned(),
-        ended => format!("{ended} connections were ended"),
+        0 => "no connections were open".to_owned(),
+        1 => "one connection was closed".to_owned(),
+        ended => format!("{ended} connections were closed"),
     };
     let lasts = seconds.map_or_else(|| " until the ban is lifted".to_owned(), lasting);
     Ok(desk.done(by, format!("{name} is banned{lasts}; {sessions}")))
@@ -100,7 +99,7 @@ pub(super) async fn lift(desk: &Desk, by: &Operator, whom: &Whom) -> Result<Done
     if !lifted.map_err(|error| refused(NotBanned::Proposal(error)))? {
         return Err(Refusal::new("NOT_BANNED", format!("{name} is not banned")));
     }
-    Ok(desk.done(by, format!("{name} is not banned any more")))
+    Ok(desk.done(by, format!("{name} is no longer banned")))
 }
 
 fn refused(error: NotBanned) -> Refusal {
@@ -109,7 +108,7 @@ fn refused(error: NotBanned) -> Refusal {
         NotBanned::Proposal(error) if code == "CLUSTER_UNAVAILABLE" => Refusal::proposal(&error),
         error if error.is_of_level() => Refusal::new(
             code,
-            "bans come with a higher behaviour level: `serverv2 cluster upgrade`",
+            "bans require a higher feature level: run `serverv2 cluster upgrade`",
         ),
         error => Refusal::new(code, error.to_string()),
     }

@@ -1,4 +1,4 @@
-//! Battle reports as an operator sees them.
+//! Operator routes for battle reports.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value as Json;
@@ -10,15 +10,15 @@ use crate::reports::{Metadata, Report};
 use crate::rest::App;
 use crate::text::time::zulu;
 
-/// The newest battles.
+/// A page of battles, newest first.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Battles {
-    /// Of how many whose reports are kept.
+    /// Total number of stored reports.
     pub(crate) total: u64,
     pub(crate) battles: Vec<BattleRow>,
 }
 
-/// What is kept of one.
+/// Summary of a battle report.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct BattleRow {
@@ -28,13 +28,13 @@ pub(crate) struct BattleRow {
     pub(crate) started_at: String,
     pub(crate) ended_at: Option<String>,
     pub(crate) seconds: Option<u32>,
-    /// Who won, by id.
+    /// The winner's player id.
     pub(crate) winner: Option<String>,
-    /// `running`, or as the report has it.
+    /// `running`, or the end reason in the report.
     pub(crate) reason: String,
 }
 
-/// One side.
+/// One player of a battle.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Side {
@@ -42,34 +42,34 @@ pub(crate) struct Side {
     pub(crate) player_name: String,
 }
 
-/// A battle with all that happened in it.
+/// A battle report with all its messages.
 #[derive(Debug, Serialize)]
 pub(crate) struct Battle {
     #[serde(flatten)]
     pub(crate) row: BattleRow,
-    /// All messages, in order; none while it runs, or where a battle could not be rendered.
+    /// All messages, in order. Empty while the battle is running, or if it could not be rendered.
     pub(crate) messages: Box<RawValue>,
-    /// The state at the end.
+    /// The final state.
     pub(crate) state: Box<RawValue>,
-    /// Why there are no messages, if somebody knows.
+    /// Reason why there are no messages, if known.
     #[serde(rename = "withoutMessages", skip_serializing_if = "Option::is_none")]
     pub(crate) without_messages: Option<String>,
 }
 
-/// Reads reports, the newest first.
+/// Lists reports, newest first.
 pub(super) async fn list(app: &App, wanted: &Wanted) -> Result<Battles, Refusal> {
     let page = app.reports.kept.page(wanted.offset, wanted.limit()).await?;
     Ok(Battles { total: page.total, battles: page.rows.iter().map(row).collect() })
 }
 
-/// Reads one report, by its own id or that of its room.
+/// Returns a report, by its own id or its room's.
 pub(super) async fn whole(app: &App, id: &str) -> Result<Battle, Refusal> {
     let mut found = app.reports.kept.find(id).await?;
     if let (None, Ok(room)) = (&found, id.parse()) {
         found = app.reports.kept.find(&ReportId::of(room).to_string()).await?;
     }
     let report = found.ok_or_else(|| {
-        Refusal::unknown("BATTLE_UNKNOWN", format!("no report of a battle {id} is kept"))
+        Refusal::unknown("BATTLE_UNKNOWN", format!("there is no report for battle {id}"))
     })?;
     let (report, body) = app.reports.kept.whole(report).await?;
     let empty = |text: &str| RawValue::from_string(text.to_owned()).unwrap_or_default();

@@ -1,7 +1,7 @@
-//! What has happened in the last hours, as this node has seen it: figures at intervals, and events.
+//! Recent history as observed by this node: periodic metric samples, and events.
 //!
-//! It is kept in memory and begins anew with each process. Elections, nodes that come and go, and services that are
-//! away are noticed by looking once a second; what operators do is told.
+//! The history is kept in memory and is lost on restart. Elections, nodes joining and leaving, and service outages are
+//! detected by polling once a second. Operator actions are recorded directly.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Weak};
@@ -19,38 +19,38 @@ use crate::rest::App;
 use crate::system::random;
 use crate::text::time::zulu;
 
-/// How often events are looked for.
+/// Interval between polls for events.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// Looks for each sample.
+/// Number of polls per sample.
 const LOOKS_PER_SAMPLE: usize = 10;
-/// Samples that are kept: a day.
+/// Number of samples kept, which covers one day.
 const SAMPLES_MAX: usize = 24 * 60 * 60 / LOOKS_PER_SAMPLE;
-/// Events that are kept.
+/// Number of events kept.
 const EVENTS_MAX: usize = 1_000;
 
-/// How things were at a moment, and what came about since the sample before.
+/// Gauges at one point in time, and activity since the previous sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Sample {
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     pub(crate) at: u64,
-    /// Of the cluster.
+    /// Cluster-wide counts.
     pub(crate) players: usize,
     pub(crate) queue: usize,
     pub(crate) rooms: usize,
-    /// Of this node.
+    /// Sockets on this node.
     pub(crate) sockets: usize,
-    /// Percent of all cores.
+    /// CPU usage, as a percentage of all cores.
     pub(crate) load: f64,
-    /// Commands that came to be applied.
+    /// Number of commands applied.
     pub(crate) commands: u64,
-    /// From a proposal of this node to its answer, on average.
+    /// Mean latency of this node's proposals.
     pub(crate) answer_ms: f64,
-    /// How long its log waited for the disk, on average.
+    /// Mean time to sync the Raft log to disk.
     pub(crate) sync_ms: f64,
 }
 
-/// Something that happened.
+/// An event in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Event {
@@ -61,7 +61,7 @@ pub(crate) struct Event {
     pub(crate) text: String,
 }
 
-/// What is told of it.
+/// Response with the history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Told {
@@ -76,19 +76,19 @@ struct Kept {
     events: VecDeque<(u64, Event)>,
 }
 
-/// See the module's text.
+/// In-memory history of samples and events.
 #[derive(Default)]
 pub(crate) struct History(Mutex<Kept>);
 
 impl History {
-    /// Begins to look; ends with the last handle.
+    /// Starts polling. The task exits when the last handle is dropped.
     pub(crate) fn start(app: &Arc<App>) -> Arc<Self> {
         let this = Arc::<Self>::default();
         tokio::spawn(keep_looking(Arc::downgrade(&this), Arc::downgrade(app)));
         this
     }
 
-    /// What is later than this moment, milliseconds since 1970; the oldest first.
+    /// Returns the samples and events after `since`, in milliseconds since the Unix epoch, oldest first.
     pub(super) fn tell(&self, since: u64) -> Told {
         let kept = self.0.lock();
         let samples = kept.samples.iter().filter(|sample| sample.at > since);
@@ -100,7 +100,7 @@ impl History {
         }
     }
 
-    /// Something happened.
+    /// Records an event.
     pub(super) fn add(&self, kind: &str, is_bad: bool, text: String) {
         let at = random::wall_ms();
         let event = Event { at: zulu(WallTime(at)), kind: kind.to_owned(), is_bad, text };
@@ -163,7 +163,7 @@ fn sample(app: &App, before: Option<&Figures>, now: &Figures) -> Sample {
     }
 }
 
-/// Their sum, and how many there are.
+/// Returns a histogram's sum and count.
 fn totals(counts: &HistogramCounts) -> (u64, u64) {
     (counts.sum, counts.buckets.iter().map(|(_, count)| count).sum::<u64>() + counts.above)
 }
@@ -172,14 +172,14 @@ fn ms(time: Duration) -> u64 {
     u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// What can change from one look to the next.
+/// Cluster state that is compared between polls.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Seen {
     leader: Option<u64>,
     term: u64,
-    /// Whether each node is live and stays.
+    /// For each node, whether it is live and whether it is not draining.
     nodes: BTreeMap<u64, (bool, bool)>,
-    /// State and text by name.
+    /// State and description of each service, by name.
     services: BTreeMap<String, (String, String)>,
 }
 
@@ -202,12 +202,12 @@ impl Seen {
         if (self.leader, self.term) != (before.leader, before.term) {
             match self.leader {
                 Some(leader) => {
-                    let text = format!("node {leader} leads in term {}", self.term);
+                    let text = format!("node {leader} is the leader in term {}", self.term);
                     info!(raft.term = self.term, "{text}");
                     history.add("leader", false, text);
                 }
                 None if before.leader.is_some() => {
-                    history.add("leader", true, "no leader is known".into());
+                    history.add("leader", true, "no known leader".into());
                 }
                 None => {}
             }
@@ -215,13 +215,13 @@ impl Seen {
         for (node, (is_live, stays)) in &self.nodes {
             let (was_live, stayed) = before.nodes.get(node).copied().unwrap_or((false, true));
             match (was_live, is_live) {
-                (false, true) => history.add("node", false, format!("node {node} is here")),
+                (false, true) => history.add("node", false, format!("node {node} is up")),
                 (true, false) => {
-                    // Who has said goodbye is no fault.
-                    history.add("node", stayed, format!("node {node} is gone"));
+                    // A node that was draining has left cleanly, which is not a problem.
+                    history.add("node", stayed, format!("node {node} is down"));
                 }
                 _ if stayed && !stays && *is_live => {
-                    history.add("node", false, format!("node {node} is about to stop"));
+                    history.add("node", false, format!("node {node} is draining"));
                 }
                 _ => {}
             }
@@ -269,15 +269,15 @@ mod tests {
         let told = history.tell(0).events;
         let told: Vec<_> = told.iter().map(|event| (event.is_bad, &*event.text)).collect();
         let expected = [
-            (true, "no leader is known"),
+            (true, "no known leader"),
             (true, "Redis is away."),
-            (false, "node 2 leads in term 4"),
-            (true, "node 1 is gone"),
-            (false, "node 1 is here"),
-            (false, "node 2 is about to stop"),
+            (false, "node 2 is the leader in term 4"),
+            (true, "node 1 is down"),
+            (false, "node 1 is up"),
+            (false, "node 2 is draining"),
             (false, "Redis is up."),
-            (false, "node 1 leads in term 5"),
-            (false, "node 2 is gone"),
+            (false, "node 1 is the leader in term 5"),
+            (false, "node 2 is down"),
         ];
         assert_eq!(told, expected);
     }

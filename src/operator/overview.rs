@@ -1,4 +1,4 @@
-//! The whole cluster at a glance.
+//! Overview of the whole cluster.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::rest::App;
 use crate::system::random;
 use crate::text::time::zulu;
 
-/// See the module's text.
+/// Summary of the cluster's nodes, players, rooms, queue and services.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Overview {
@@ -21,9 +21,9 @@ pub(crate) struct Overview {
     pub(crate) term: u64,
     pub(crate) committed: u64,
     pub(crate) level: u32,
-    /// A change of the voters is not finished.
+    /// Whether a membership change is incomplete.
     pub(crate) is_joint: bool,
-    /// Why this node can't serve now.
+    /// Reasons why this node is not ready.
     pub(crate) waits_for: Vec<String>,
     pub(crate) nodes: Vec<NodeRow>,
     pub(crate) players: PlayerCounts,
@@ -32,30 +32,30 @@ pub(crate) struct Overview {
     pub(crate) services: Vec<Service>,
 }
 
-/// One member.
+/// A cluster member.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct NodeRow {
     pub(crate) node: u64,
-    /// What it calls itself, if it has said so.
+    /// The node's instance id, if it has reported one.
     pub(crate) name: Option<String>,
     /// `leader`, `voter` or `learner`.
     pub(crate) role: String,
-    /// `live`, `draining`, `gone`, or `new`: it has never served.
+    /// `live`, `draining`, `gone`, or `new` if it has never served.
     pub(crate) state: String,
-    /// Where peers reach it.
+    /// The node's peer address.
     pub(crate) address: String,
     pub(crate) heard_ms: Option<u64>,
-    /// Entries of the log that it is known not to have yet.
+    /// Number of Raft log entries by which it is known to lag.
     pub(crate) behind: Option<u64>,
     pub(crate) level: u32,
     pub(crate) health: Option<String>,
     pub(crate) connections: Option<usize>,
     pub(crate) connections_max: Option<usize>,
-    /// Processor time that it takes, percent of all cores.
+    /// CPU usage, as a percentage of all cores.
     pub(crate) load: Option<f64>,
     pub(crate) home_rooms: usize,
-    /// Where its console may be reached.
+    /// URL of the node's console.
     pub(crate) console: Option<String>,
 }
 
@@ -79,17 +79,17 @@ pub(crate) struct QueueCounts {
     pub(crate) average_wait_ms: u64,
 }
 
-/// Something that this node uses.
+/// A service that this node uses.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Service {
     pub(crate) name: String,
     /// `off`, `up`, `away` or `refuses`.
     pub(crate) state: String,
-    /// What that means for players: a sentence.
+    /// A sentence that describes the state and its effect on players.
     pub(crate) text: String,
 }
 
-/// Looks at everything.
+/// Builds the overview.
 pub(super) async fn look(app: &App) -> Overview {
     let view = app.cluster.members().await;
     let told = app.balance.conditions();
@@ -109,7 +109,7 @@ pub(super) async fn look(app: &App) -> Overview {
         let is_draining = draining.contains(&member.node);
         let home_rooms = homes.get(&member.node).copied().unwrap_or(0);
         let row = node(&view, member, told, is_draining, home_rooms);
-        // On a port of its own it is where only its node knows.
+        // If the console has its own port, only its node knows the address.
         let pages = &app.settings.pages;
         let has_console = pages.console && pages.console_bind.is_none();
         NodeRow { console: row.console.filter(|_| has_console), ..row }
@@ -180,7 +180,7 @@ fn node(
     }
 }
 
-/// Redis, the database and the mirror, as this node finds them.
+/// Returns the states of Redis, the database and the mirror, as seen by this node.
 pub(super) fn services(app: &App) -> Vec<Service> {
     let service = |name: &str, state: &str, text: String| Service {
         name: name.to_owned(),
@@ -188,37 +188,37 @@ pub(super) fn services(app: &App) -> Vec<Service> {
         text,
     };
     let redis = match &app.redis {
-        None => service("redis", "off", "No Redis is used.".into()),
+        None => service("redis", "off", "Redis is not used.".into()),
         Some(redis) if !redis.presence().up => service(
             "redis",
             "away",
-            "Redis does not answer. Battles go on; other services see an old copy.".into(),
+            "Redis is unreachable. Battles continue, but other services see stale data.".into(),
         ),
         Some(redis) if !redis.takes_writes() => service(
             "redis",
             "refuses",
-            "Redis answers and takes no writes: its memory may be full.".into(),
+            "Redis is reachable but rejects writes. It may be out of memory.".into(),
         ),
-        Some(_) => service("redis", "up", "Redis answers.".into()),
+        Some(_) => service("redis", "up", "Redis is reachable.".into()),
     };
     let database = match &app.reports.database {
-        None => service("database", "off", "Players are kept in the cluster itself.".into()),
+        None => service("database", "off", "Players are stored in the cluster itself.".into()),
         Some(database) if database.is_away() => service(
             "database",
             "away",
-            "The database does not answer. Battles go on; nobody can register or log in.".into(),
+            "The database is unreachable. Battles continue, but players cannot register or log in.".into(),
         ),
-        Some(_) => service("database", "up", "The database answers.".into()),
+        Some(_) => service("database", "up", "The database is reachable.".into()),
     };
     let mirror = match &app.mirror {
-        None => service("mirror", "off", "Nothing is copied to Redis.".into()),
+        None => service("mirror", "off", "The Redis mirror is disabled.".into()),
         Some(mirror) => match mirror.reading() {
             (true, reading) => service(
                 "mirror",
                 "up",
-                format!("This node writes the copy in Redis, {} ms behind.", reading.lag_ms),
+                format!("This node writes the Redis mirror, which is {} ms behind.", reading.lag_ms),
             ),
-            (false, _) => service("mirror", "up", "Another node writes the copy in Redis.".into()),
+            (false, _) => service("mirror", "up", "Another node writes the Redis mirror.".into()),
         },
     };
     vec![redis, database, mirror]

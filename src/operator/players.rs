@@ -1,4 +1,4 @@
-//! Players as an operator sees them: who is connected, from where, and what he does.
+//! Operator routes for players: their connections, addresses and activity.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{Banned, BansView, BlocksView, Player, PlayerId, WallTime};
@@ -10,15 +10,15 @@ use crate::rest::App;
 use crate::system::random;
 use crate::text::time::zulu;
 
-/// Battles that are shown of one player.
+/// Number of battles shown per player.
 const BATTLES_SHOWN: usize = 10;
-/// Players of one name that a refusal lists.
+/// Maximum number of players listed in the error for an ambiguous name.
 const NAMESAKES_SHOWN: usize = 10;
 
-/// Players: those who are connected, or those of a name.
+/// A list of connected players, or of players that match a search.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Players {
-    /// Of how many.
+    /// Total number of matching players.
     pub(crate) total: usize,
     pub(crate) players: Vec<PlayerRow>,
 }
@@ -30,12 +30,12 @@ pub(crate) struct PlayerRow {
     pub(crate) player_id: String,
     pub(crate) player_name: String,
     pub(crate) is_online: bool,
-    /// Known where he was looked for by name.
+    /// Only present in search results.
     pub(crate) battles: Option<u64>,
     pub(crate) wins: Option<u64>,
 }
 
-/// All about one player.
+/// Details of a player.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct PlayerAbout {
@@ -44,24 +44,24 @@ pub(crate) struct PlayerAbout {
     pub(crate) is_registered: bool,
     pub(crate) created_at: String,
     pub(crate) sessions: Vec<Connected>,
-    /// The battle that goes on.
+    /// Room of the player's current battle.
     pub(crate) room_id: Option<String>,
     pub(crate) ticket: Option<Waiting>,
     pub(crate) stats: Option<Stats>,
-    /// The best first.
+    /// Ratings, best first.
     #[serde(default)]
     pub(crate) ratings: Vec<Rating>,
-    /// Whom he does not want to meet.
+    /// Players that this player has blocked.
     #[serde(default)]
     pub(crate) blocked: Vec<Named>,
-    /// The last ones.
+    /// The most recent battles.
     pub(crate) battles: Vec<Fought>,
-    /// The ban that holds.
+    /// The active ban, if any.
     #[serde(default)]
     pub(crate) ban: Option<BanRow>,
 }
 
-/// A session of his.
+/// A session of the player.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Connected {
@@ -69,18 +69,18 @@ pub(crate) struct Connected {
     pub(crate) node: u64,
     pub(crate) address: String,
     pub(crate) since: String,
-    /// Whether he has shown a token.
+    /// Whether the session was authenticated with a token.
     pub(crate) is_proven: bool,
 }
 
-/// His place in the queue.
+/// The player's queue ticket.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Waiting {
     pub(crate) waited_ms: u64,
 }
 
-/// What his battles came to.
+/// The player's battle results.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Stats {
     pub(crate) battles: u64,
@@ -89,19 +89,19 @@ pub(crate) struct Stats {
     pub(crate) draws: u64,
 }
 
-/// His rating by one rule set.
+/// The player's rating in one rule set.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Rating {
     pub(crate) rule_set_id: String,
     pub(crate) rating: u32,
-    /// His place among all who have one.
+    /// Rank among all rated players.
     pub(crate) rank: u64,
     pub(crate) battles: u32,
     pub(crate) wins: u32,
 }
 
-/// Another player.
+/// Id and name of another player.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Named {
@@ -109,7 +109,7 @@ pub(crate) struct Named {
     pub(crate) player_name: String,
 }
 
-/// A battle of his.
+/// One of the player's battles.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Fought {
@@ -164,10 +164,10 @@ async fn find(app: &App, term: &str, limit: usize) -> Result<Players, Refusal> {
     Ok(Players { total: players.len(), players })
 }
 
-/// The account that is meant: by its id, or by a name that only one has.
+/// Finds an account by id or unique name.
 pub(super) async fn account(app: &App, named: &str) -> Result<Player, Refusal> {
     let unknown = || {
-        Refusal::unknown("PLAYER_UNKNOWN", format!("no player has the id or the name {named:?}"))
+        Refusal::unknown("PLAYER_UNKNOWN", format!("no player has the id or name {named:?}"))
     };
     if let Ok(id) = named.parse::<PlayerId>()
         && let Some(player) = app.records.player(id).await?
@@ -185,7 +185,7 @@ pub(super) async fn account(app: &App, named: &str) -> Result<Player, Refusal> {
         several => {
             let ids: Vec<&str> = several.iter().map(|player| &*player.id).collect();
             let text = format!(
-                "several players have the name {named:?}. Say which one by id, such as {}",
+                "several players have the name {named:?}. Specify one by id, such as {}",
                 ids[..ids.len().min(NAMESAKES_SHOWN)].join(", ")
             );
             Err(Refusal::new("PLAYER_AMBIGUOUS", text))
@@ -193,7 +193,7 @@ pub(super) async fn account(app: &App, named: &str) -> Result<Player, Refusal> {
     }
 }
 
-/// Reads all about one player.
+/// Returns the details of a player.
 pub(super) async fn about(app: &App, named: &str) -> Result<PlayerAbout, Refusal> {
     let player = account(app, named).await?;
     let (id, now) = (player.id, WallTime(random::wall_ms()));

@@ -1,5 +1,5 @@
-//! The queue as an operator sees it: who waits, how long, and why. A player's client is told the same
-//! (`rest/matchmaking.rs`).
+//! Operator routes for the queue: which players are waiting, for how long, and why. Clients get the same information
+//! from `rest/matchmaking.rs`.
 
 use serde::{Deserialize, Serialize};
 use serverv2_machine::{PlayerId, SessionKey, WallTime};
@@ -12,32 +12,32 @@ use crate::system::random;
 /// The oldest tickets.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Queue {
-    /// Of how many.
+    /// Total number of tickets.
     pub(crate) total: usize,
     pub(crate) tickets: Vec<Ticket>,
 }
 
-/// A place in the queue.
+/// A ticket in the queue.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Ticket {
     pub(crate) player_id: String,
     pub(crate) player_name: String,
     pub(crate) session_id: String,
-    /// In whose line it stands; none below behaviour level 5.
+    /// Rule set of the ticket's queue. Absent below feature level 5.
     pub(crate) rule_set_id: Option<String>,
-    /// The player's rating there.
+    /// The player's rating in that rule set.
     pub(crate) rating: Option<u32>,
-    /// Which holds the player's connection.
+    /// The node that holds the player's connection.
     pub(crate) node: Option<u64>,
     pub(crate) waited_ms: u64,
     /// `waiting` or `suspended`.
     pub(crate) state: String,
-    /// Why there is no match yet: a part of a sentence.
+    /// Reason why there is no match yet, as a sentence fragment.
     pub(crate) why: String,
 }
 
-/// Reads the queue, the oldest ticket first.
+/// Lists the queue, oldest ticket first.
 pub(super) async fn look(app: &App) -> Queue {
     let (total, oldest) = app
         .cluster
@@ -46,7 +46,7 @@ pub(super) async fn look(app: &App) -> Queue {
             (machine.counts().tickets, oldest.collect::<Vec<_>>())
         })
         .value;
-    // Each by itself: to find out why may take a while, and no entry is applied meanwhile.
+    // Read each ticket separately, because finding the reason can be slow and a read blocks the applying of entries.
     let mut rows: Vec<_> = oldest.iter().filter_map(|session| row(app, session)).collect();
     let players: Vec<PlayerId> = rows.iter().map(|(player, _)| *player).collect();
     let names = app.records.names(players).await.unwrap_or_default();
@@ -56,7 +56,7 @@ pub(super) async fn look(app: &App) -> Queue {
     Queue { total, tickets: rows.into_iter().map(|(_, ticket)| ticket).collect() }
 }
 
-/// `None`: it was paired meanwhile.
+/// Returns `None` if the ticket has since been matched.
 fn row(app: &App, session: &SessionKey) -> Option<(PlayerId, Ticket)> {
     let (now, wall) = (Moment::now(&app.cluster), WallTime(random::wall_ms()));
     let read = app.cluster.read(|machine, records| {

@@ -1,4 +1,4 @@
-//! What an operator is told that was not done: a code for programs, a text for people.
+//! Errors of the operator API, each with a machine-readable code and a human-readable message.
 
 use axum::Json;
 use axum::http::StatusCode;
@@ -8,45 +8,45 @@ use serverv2_raft::{ProposeError, Unchanged};
 
 use crate::records::RecordsError;
 
-/// Why a command was not done, or not seen to be done.
+/// Error returned when a command failed or its outcome is unknown.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Refusal {
-    /// Always `false`, as in the answers of `/api/v1/auth`.
+    /// Always `false`, as in the error responses of `/api/v1/auth`.
     success: bool,
-    /// For people.
+    /// Human-readable message.
     pub(crate) message: String,
-    /// For programs; stable.
+    /// Stable, machine-readable code.
     pub(crate) code: String,
     /// Whether the same command may succeed later.
     pub(crate) retryable: bool,
-    /// How HTTP says it, if otherwise than by 409 or 503.
+    /// HTTP status, if it is not the default 409 or 503.
     #[serde(skip)]
     status: Option<u16>,
 }
 
 impl Refusal {
-    /// It stands: the same command is refused again.
+    /// Creates a permanent error.
     pub(crate) fn new(code: &str, message: impl Into<String>) -> Self {
         let (message, code) = (message.into(), code.to_owned());
         Self { success: false, message, code, retryable: false, status: None }
     }
 
-    /// It may be different later.
+    /// Creates a retryable error.
     pub(crate) fn for_now(code: &str, message: impl Into<String>) -> Self {
         Self { retryable: true, ..Self::new(code, message) }
     }
 
-    /// The same under another status of HTTP.
+    /// Overrides the HTTP status.
     pub(crate) fn with_status(self, status: StatusCode) -> Self {
         Self { status: Some(status.as_u16()), ..self }
     }
 
-    /// There is no such thing.
+    /// Creates a not-found error.
     pub(super) fn unknown(code: &str, message: impl Into<String>) -> Self {
         Self::new(code, message).with_status(StatusCode::NOT_FOUND)
     }
 
-    /// No majority has said so.
+    /// Converts a failed Raft proposal.
     pub(super) fn proposal(error: &ProposeError) -> Self {
         let text = error.to_string();
         match error {
@@ -66,7 +66,7 @@ impl From<Unchanged> for Refusal {
 
 impl From<RecordsError> for Refusal {
     fn from(error: RecordsError) -> Self {
-        let text = format!("players can't be looked up now: {error}");
+        let text = format!("cannot look up players: {error}");
         match error {
             RecordsError::Rejected(_) | RecordsError::TooLarge | RecordsError::Failed => {
                 Self::new("RECORDS_REFUSED", text)

@@ -1,4 +1,4 @@
-//! Rooms as an operator sees them, and what has happened in one, with nothing hidden.
+//! Operator routes for rooms, including their battles with nothing hidden.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -18,19 +18,19 @@ use crate::text::time::zulu;
 /// The newest rooms.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Rooms {
-    /// Of how many.
+    /// Total number of matching rooms.
     pub(crate) total: usize,
     pub(crate) rooms: Vec<RoomRow>,
 }
 
-/// A room.
+/// Summary of a room.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RoomRow {
     pub(crate) room_id: String,
     /// `waiting` until both players are ready, then `active`, then `ended`.
     pub(crate) state: String,
-    /// The node that proposes first.
+    /// The room's coordinator.
     pub(crate) home: u64,
     pub(crate) pack: String,
     pub(crate) inputs: usize,
@@ -39,25 +39,25 @@ pub(crate) struct RoomRow {
     pub(crate) end: Option<RoomEnd>,
 }
 
-/// Who sits there.
+/// The player in a seat.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Seated {
     pub(crate) player_id: String,
     pub(crate) player_name: String,
-    /// `here`, `lost` while the battle waits for him, or `gone`.
+    /// `here`, `lost` during the grace period, or `gone`.
     pub(crate) state: String,
     pub(crate) node: Option<u64>,
-    /// How long the battle still waits for him.
+    /// Remaining grace period.
     pub(crate) grace_ms: Option<u64>,
 }
 
-/// How it ended.
+/// Outcome of a room's battle.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RoomEnd {
-    /// Who won, by id; nobody in a draw.
+    /// The winner's player id, or `None` for a draw.
     pub(crate) winner: Option<String>,
-    /// `aborted`, or as in battle reports.
+    /// `aborted`, or the same reasons as in battle reports.
     pub(crate) reason: String,
 }
 
@@ -68,19 +68,19 @@ pub(crate) struct Room {
     pub(crate) row: RoomRow,
     /// All messages, in order.
     pub(crate) messages: Box<RawValue>,
-    /// The state now.
+    /// The current state.
     #[serde(rename = "stateNow")]
     pub(crate) now: Box<RawValue>,
 }
 
-/// Reads the rooms, the newest first.
+/// Lists rooms, newest first.
 pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
     let live = match wanted.state.as_deref() {
         None => None,
         Some("live") => Some(true),
         Some("ended") => Some(false),
         Some(other) => {
-            let text = format!("{other:?} is no state of rooms: ask for live or ended");
+            let text = format!("{other:?} is not a room state: use live or ended");
             return Err(super::invalid(text));
         }
     };
@@ -97,7 +97,7 @@ pub(super) fn list(app: &App, wanted: &Wanted) -> Result<Rooms, Refusal> {
     Ok(rooms.value)
 }
 
-/// Plays a room's battle again, as far as it is; the messages begin with the one of this number.
+/// Replays a room's battle up to its latest input, and returns its messages from sequence id `from`.
 pub(super) async fn whole(app: &App, id: &str, from: u64) -> Result<Room, Refusal> {
     let unknown = || Refusal::unknown("ROOM_UNKNOWN", format!("there is no room {id}"));
     let id: RoomId = id.parse().map_err(|_| unknown())?;
@@ -110,7 +110,7 @@ pub(super) async fn whole(app: &App, id: &str, from: u64) -> Result<Room, Refusa
     let (row, battle) = found.value.ok_or_else(unknown)?;
     let ReportBody { messages, final_state } =
         watch(&app.engines, battle, from).await.map_err(|error| {
-            Refusal::new("BATTLE_UNREADABLE", format!("the battle can't be shown: {error}"))
+            Refusal::new("BATTLE_UNREADABLE", format!("cannot show the battle: {error}"))
         })?;
     Ok(Room { row, messages, now: final_state })
 }
