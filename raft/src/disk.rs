@@ -1,5 +1,5 @@
-//! Where a node keeps what must survive it: a data folder, or in a simulation something that forgets on
-//! command. openraft's log and state machine stand on it.
+//! A node's durable storage: a data directory or, in simulation, an in-memory disk that can lose unsynced writes.
+//! openraft's log storage and state machine are built on it.
 
 pub(crate) mod checkpoint;
 #[cfg(test)]
@@ -22,7 +22,7 @@ use crate::state::applier::{Applier, Work};
 use crate::state::figures::Counters;
 use crate::state::records::{Broken, OverlayRecords};
 
-/// A node's disk; clones share it.
+/// A node's storage. Clones share it.
 #[derive(Clone)]
 pub(crate) enum Disk {
     Folder(Arc<Stores>),
@@ -30,7 +30,7 @@ pub(crate) enum Disk {
     Simulated(simulated::Disk),
 }
 
-/// A snapshot on a disk.
+/// A snapshot in storage.
 pub(crate) enum Shot {
     File(SnapshotFile),
     #[cfg(feature = "simulation")]
@@ -38,7 +38,7 @@ pub(crate) enum Shot {
 }
 
 impl Disk {
-    /// How often it was opened.
+    /// Returns the number of times that the storage has been opened.
     pub(crate) fn boots(&self) -> u64 {
         match self {
             Self::Folder(stores) => stores.boots(),
@@ -47,7 +47,7 @@ impl Disk {
         }
     }
 
-    /// What tells it from all others.
+    /// Returns the storage's unique id.
     pub(crate) fn id(&self) -> [u8; 16] {
         match self {
             Self::Folder(stores) => stores.folder_id().0,
@@ -56,17 +56,17 @@ impl Disk {
         }
     }
 
-    /// The records as they are there.
+    /// Returns the records as currently stored.
     pub(crate) fn records(&self, broken: Arc<Broken>) -> OverlayRecords {
         match self {
             Self::Folder(stores) => OverlayRecords::on(stores.records.valid(), broken),
-            // They come with the snapshot.
+            // A simulated disk's records are loaded with its snapshot.
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => OverlayRecords::default(),
         }
     }
 
-    /// What a process counts, with what the disk counts itself.
+    /// Creates the process's metrics counters, including those of the storage.
     pub(crate) fn counters(&self) -> Counters {
         match self {
             Self::Folder(stores) => {
@@ -78,7 +78,7 @@ impl Disk {
         }
     }
 
-    /// The folder's stores, for whoever must not keep it open.
+    /// Returns a weak reference to the data directory's stores, which does not keep it open.
     pub(crate) fn stores(&self) -> Weak<Stores> {
         match self {
             Self::Folder(stores) => Arc::downgrade(stores),
@@ -87,7 +87,7 @@ impl Disk {
         }
     }
 
-    /// Starts what applies entries: a thread, or in a simulation, which has but one, a task.
+    /// Starts the applier on its own thread, or as a task in the single-threaded simulation.
     pub(crate) fn start_applier(&self, applier: Applier) -> io::Result<mpsc::Sender<Work>> {
         match self {
             Self::Folder(_) => applier.start(),
@@ -98,13 +98,13 @@ impl Disk {
 }
 
 impl Shot {
-    /// The file that it is.
+    /// Returns the snapshot's file.
     pub(crate) fn into_file(self) -> Result<SnapshotFile, StorageError> {
         match self {
             Self::File(file) => Ok(file),
             #[cfg(feature = "simulation")]
             Self::Simulated(_) => {
-                Err(StorageError::Corrupt("a snapshot of another disk".to_owned()))
+                Err(StorageError::Corrupt("the snapshot belongs to a different kind of disk".to_owned()))
             }
         }
     }

@@ -1,21 +1,23 @@
-//! Places at which tests let this process die. Compiled in only with the feature `failpoints`, which
-//! nothing but the tests asks for.
+//! Failpoints at which tests crash this process or change its behaviour. Compiled only with the `failpoints` feature,
+//! which only tests enable.
 //!
-//! The variable `FAILPOINTS` arms them, as the crate `fail` reads it: `FAILPOINTS=committed=return(doomed)`.
+//! Configure them with the `FAILPOINTS` environment variable, in the syntax of the `fail` crate:
+//! `FAILPOINTS=committed=return(doomed)`.
 
 use std::sync::{Once, OnceLock};
 
 use fail::{FailScenario, fail_point};
 use serverv2_machine::Entry;
 
-/// Reads which are armed, once.
+/// Reads the failpoint configuration, once.
 pub(crate) fn arm() {
     static ARMED: Once = Once::new();
-    // They stay armed for as long as the process lives.
+    // Leak the scenario, so that the failpoints stay active for the life of the process.
     ARMED.call_once(|| std::mem::forget(FailScenario::setup()));
 }
 
-/// An entry is committed, and nobody was told: dies if a client named one of its requests like that.
+/// Called when an entry is committed, before any reply is sent. Aborts the process if a request has the configured
+/// client key.
 pub(crate) fn committed(entry: &Entry) {
     fail_point!("committed", |doomed| {
         if has_request(entry, doomed.as_deref()) {
@@ -24,10 +26,10 @@ pub(crate) fn committed(entry: &Entry) {
     });
 }
 
-/// openraft appends an entry: its task ends in a panic if a client named one of the requests like that.
+/// Called when openraft appends an entry. Panics in openraft's task if a request has the configured client key.
 pub(crate) fn appended(entry: &Entry) {
     fail_point!("appended", |doomed| {
-        assert!(!has_request(entry, doomed.as_deref()), "the fail point of consensus");
+        assert!(!has_request(entry, doomed.as_deref()), "consensus failpoint triggered");
     });
 }
 
@@ -36,26 +38,26 @@ fn has_request(entry: &Entry, name: Option<&str>) -> bool {
     keys.map(|scoped| scoped.key.as_str()).any(|key| Some(key) == name)
 }
 
-/// Whether the effect feed is to behave as if it were full.
+/// Returns whether the effect feed should behave as if it were full.
 pub(crate) fn feed_is_full() -> bool {
     fail_point!("feed", |_| true);
     false
 }
 
-/// Whether the places for nodes are to count as nearly taken.
+/// Returns whether the node table should be treated as nearly full.
 pub(crate) fn nodes_are_crowded() -> bool {
     fail_point!("crowded", |_| true);
     false
 }
 
-/// The behaviour level of the older build that this process pretends to be, with all that such a build can't
-/// read or say: the variable `SERVERV2_PRETEND_LEVEL`.
+/// Returns the feature level of the older build that this process emulates, including what that build cannot decode or
+/// send. Set by the `SERVERV2_PRETEND_LEVEL` environment variable.
 pub(crate) fn pretended_level() -> Option<u32> {
     static PRETENDED: OnceLock<Option<u32>> = OnceLock::new();
     *PRETENDED.get_or_init(|| std::env::var("SERVERV2_PRETEND_LEVEL").ok()?.parse().ok())
 }
 
-/// A recovery has come so far: dies if this step is named.
+/// Called at each step of a recovery. Aborts the process at the configured step.
 pub(crate) fn recovery(step: &str) {
     fail_point!("recovery", |doomed| {
         if doomed.as_deref() == Some(step) {

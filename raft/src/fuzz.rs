@@ -1,5 +1,4 @@
-//! Random values of everything that has bytes, and ways to damage bytes; the properties are in the
-//! files beside.
+//! Generators for all encoded types and for byte corruptions. The properties are in the submodules.
 
 mod disk;
 mod incoming;
@@ -20,7 +19,7 @@ use serverv2_machine::{
 
 use crate::types::{Batch, LogEntry, LogId, Member, Membership, Vote};
 
-/// What happens to bytes between a writer and a reader.
+/// A corruption of bytes between a writer and a reader.
 #[derive(Clone, Debug)]
 enum Damage {
     Flip { at: usize, bit: u8 },
@@ -61,7 +60,7 @@ impl Damage {
     }
 }
 
-/// Numbers that claim to be huge, in the forms that lengths have here.
+/// Generates huge numbers in the encodings used for lengths.
 fn huge() -> impl Strategy<Value = Vec<u8>> {
     prop_oneof![
         Just(vec![0xff; 4]),
@@ -87,7 +86,7 @@ fn damage() -> impl Strategy<Value = Damage> {
     ]
 }
 
-/// Mostly one damage, sometimes more.
+/// Generates usually one corruption, sometimes several.
 fn damages() -> impl Strategy<Value = Vec<Damage>> {
     prop_oneof![3 => vec(damage(), 1..2), 1 => vec(damage(), 2..5)]
 }
@@ -97,7 +96,7 @@ fn damaged(mut bytes: Vec<u8>, damages: &[Damage]) -> Vec<u8> {
     bytes
 }
 
-/// Small ones and the largest: both ends of every varying length.
+/// Generates small, arbitrary and maximum numbers, to cover both ends of the varint encoding.
 fn number() -> impl Strategy<Value = u64> {
     prop_oneof![0..300u64, any::<u64>(), Just(u64::MAX)]
 }

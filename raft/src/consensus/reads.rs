@@ -1,9 +1,9 @@
-//! Knowing that nothing is missing: reads that see all that was acknowledged anywhere before, and how long
-//! ago this node last knew as much.
+//! Linearizable reads, and read freshness: the time since this node last confirmed that it had applied everything
+//! acknowledged by any node.
 //!
-//! The moment that counts is the one at which this node *asked*, by its own clock. What a leader said
-//! unasked may have waited in a socket while this process was paused; an answer can't be older than its
-//! question.
+//! Freshness is measured from when this node *sent* its read index request, by its own clock. An unsolicited message
+//! from the leader may have waited in a socket while this process was paused, but a reply cannot be older than its
+//! request.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -24,24 +24,25 @@ use crate::state::Replica;
 use crate::transport::message::{Request, Response};
 use crate::transport::peers::Peers;
 
-/// How old a node's knowledge may be for it to say of anything that it still holds, such as that a token counts.
+/// Maximum staleness at which a node may treat its state as current, for example to accept a token.
 pub const SURE_FOR: Duration = Duration::from_secs(1);
-/// A node that has had no word from a majority for so long serves nobody, whoever leads as far as it remembers: an
-/// election is over sooner, also that of a leader that hangs.
+/// A node that has had no contact with a quorum for this long stops serving, even if it still knows a leader. Elections
+/// finish sooner, including those that replace a hung leader.
 pub const MAJORITY_SILENT_MAX: Duration = Duration::from_secs(3);
-/// How long callers wait for a node to be sure again, counted from the first of them. An election or a stalled disk is over by then.
+/// How long callers wait for the state to become fresh again, measured from the first waiting caller. An election or a
+/// disk stall is over by then.
 const DOUBT_MAX: Duration = MAJORITY_SILENT_MAX.saturating_sub(SURE_FOR);
-/// Pause before a node that could not say is asked again.
+/// Delay before retrying a failed request.
 const RETRY: Duration = Duration::from_millis(20);
-/// How often a node makes sure that it knows all there is. It does not wait for the answer to the question before: to
-/// a far leader and a far majority that takes a while.
+/// Interval between freshness checks. A check does not wait for the previous one, which can take a while if the leader
+/// and the quorum are far away.
 const PERIOD: Duration = Duration::from_millis(200);
-/// Questions that may be on their way: an older answer would be worth nothing.
+/// Maximum number of checks in flight. The reply to an older one would already be stale.
 const ASKING_MAX: usize = 5;
-/// Readers that are kept for the next question, with their connections.
+/// Maximum number of idle readers kept, with their connections, for later checks.
 const IDLE_MAX: usize = 8;
 
-/// Asks whoever leads what there is, and waits until it is here.
+/// Gets the read index from the leader and waits until it is applied locally.
 pub(crate) struct Reader {
     raft: Raft,
     forwarder: Forwarder,
@@ -49,8 +50,8 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Waits until all that was acknowledged anywhere before this call is applied here; false if
-    /// consensus has stopped.
+    /// Waits until everything acknowledged by any node before this call is applied here. Returns `false` if consensus
+    /// has stopped.
     pub(crate) async fn catch_up(&self) -> bool {
         loop {
             if let Some(leader) = self.forwarder.other_leader(&self.raft) {
@@ -61,7 +62,7 @@ impl Reader {
                 tokio::time::sleep(RETRY).await;
                 continue;
             }
-            // Who reads may lose patience at any time.
+            // Detach the call, because the reader may time out and drop this future at any time.
             let raft = self.raft.clone();
             let asking =
                 whole(async move { raft.ensure_linearizable(ReadPolicy::ReadIndex).await }).await;
@@ -74,7 +75,7 @@ impl Reader {
     }
 }
 
-/// How sure this node is that nothing is missing. Belongs to the node alone, and goes with it.
+/// Tracks how fresh this node's state is. Owned only by the node and dropped with it.
 pub(crate) struct Certainty {
     raft: Raft,
     node: u64,
@@ -83,28 +84,29 @@ pub(crate) struct Certainty {
     answered: Arc<Answered>,
 }
 
-/// What came of its questions.
+/// State shared by the freshness checks.
 #[derive(Default)]
 struct Answered {
-    /// When it last asked for all there was, and got it.
+    /// Start time of the latest successful check.
     asked: watch::Sender<Option<Instant>>,
-    /// Since when somebody waits for the next answer.
+    /// Time since which callers have been waiting for the next successful check.
     doubted: Mutex<Option<Instant>>,
     idle: Mutex<Vec<Reader>>,
 }
 
 impl Certainty {
-    /// That of a node which has asked nothing yet.
+    /// Creates a tracker that has not run a check yet.
     pub(crate) fn new(raft: Raft, node: u64, peers: Option<Peers>, replica: Replica) -> Self {
         Self { raft, node, peers, replica, answered: Arc::default() }
     }
 
-    /// How long ago this node last asked for all there was, and got it.
+    /// Returns the time since the latest successful check started.
     pub(crate) fn age(&self) -> Option<Duration> {
         self.answered.asked.borrow().map(|asked| asked.elapsed())
     }
 
-    /// Waits until that is less than [`SURE_FOR`]; false after [`DOUBT_MAX`] without an answer, and at once from then on.
+    /// Waits until the staleness is below [`SURE_FOR`]. Returns `false` after [`DOUBT_MAX`] without a successful check,
+    /// and immediately from then on until one succeeds.
     pub(crate) async fn regained(&self) -> bool {
         let doubted = *self.answered.doubted.lock().get_or_insert_with(Instant::now);
         let mut asked = self.answered.asked.subscribe();
@@ -117,12 +119,12 @@ impl Certainty {
         Reader { raft: self.raft.clone(), forwarder, replica: self.replica.clone() }
     }
 
-    /// Asks once; false if consensus has stopped.
+    /// Runs one check. Returns `false` if consensus has stopped.
     pub(crate) async fn ask(self: Arc<Self>) -> bool {
         let answered = self.answered.clone();
         let idle = answered.idle.lock().pop();
         let reader = idle.unwrap_or_else(|| self.reader());
-        // Whoever waits for long must not keep it: it ends with the node.
+        // A long wait must not keep the tracker alive after the node is dropped.
         drop(self);
         let asked = Instant::now();
         let caught_up = reader.catch_up().await;
@@ -138,7 +140,7 @@ impl Certainty {
     }
 }
 
-/// Keeps a node's certainty young, until the node is dropped or consensus stops.
+/// Runs periodic freshness checks until the node is dropped or consensus stops.
 pub(crate) async fn stay_certain(certainty: Weak<Certainty>) {
     let mut asking = JoinSet::new();
     let mut times = interval(PERIOD);
@@ -148,7 +150,8 @@ pub(crate) async fn stay_certain(certainty: Weak<Certainty>) {
             _ = times.tick() => {
                 let Some(certainty) = certainty.upgrade() else { return };
                 if asking.len() < ASKING_MAX {
-                    // An answer that comes later is worth nothing, but the connection is, to a far leader.
+                    // A reply after `SURE_FOR` is already stale, but waiting longer keeps the connection to a distant
+                    // leader.
                     let way = certainty.peers.as_ref().zip(forward::leader(&certainty.raft));
                     let way = way.map(|(peers, to)| peers.own.distances.there_and_back(to));
                     let patience = SURE_FOR + 4 * way.unwrap_or_default();
@@ -162,11 +165,11 @@ pub(crate) async fn stay_certain(certainty: Weak<Certainty>) {
     }
 }
 
-/// Waits until these nodes have applied the entry of this index, each for as long as `patience`.
-/// Tells who has.
+/// Waits up to `patience` for these nodes to apply the entry at this index. Returns those that did.
 ///
-/// One that can't be asked is waited for as long, too: that it does not answer is no proof that it is not
-/// there. It may go on for a moment with what it knows (its disk has failed, or it can ask and not be asked).
+/// An unreachable node is also waited for until the timeout, because a missing reply does not prove that it is down. It
+/// may briefly keep serving from its old state, for example if its disk has failed or only its outgoing connections
+/// work.
 pub(crate) async fn applied_by(
     peers: Option<Peers>,
     nodes: Vec<NodeId>,
@@ -192,7 +195,7 @@ pub(crate) async fn applied_by(
     join_all(asked).await.into_iter().flatten().collect()
 }
 
-/// Asks a node once, until the deadline at most.
+/// Queries a node once, waiting at most until the deadline.
 async fn says_applied(peers: Option<&Peers>, node: NodeId, index: u64, deadline: Instant) -> bool {
     let Some(mut link) = peers.and_then(|peers| peers.link(node.0)) else { return false };
     let left = deadline.saturating_duration_since(Instant::now());
@@ -200,7 +203,7 @@ async fn says_applied(peers: Option<&Peers>, node: NodeId, index: u64, deadline:
         Ok(Response::Applied(applied)) => applied,
         Ok(_) => false,
         Err(error) => {
-            tracing::debug!(%error, "a peer does not say what it has applied");
+            tracing::debug!(%error, "a peer did not report its applied index");
             false
         }
     }

@@ -1,8 +1,8 @@
-//! When a node builds a snapshot: after so many entries, or when the records take too much memory.
+//! Schedules snapshots: after a number of entries, or when the records use too much memory.
 //!
-//! Building one purges the log behind it. A leader therefore waits while another node is getting a
-//! snapshot and then the entries after it: purged meanwhile, those would have to be a snapshot again,
-//! and a node that is slower than the log grows would never arrive. It does not wait for ever.
+//! Building a snapshot purges the Raft log before it. A leader therefore postpones it while another node receives a
+//! snapshot and the entries after it. If those entries were purged, that node would need another snapshot, and a node
+//! that is slower than the log grows would never catch up. The delay is bounded.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,37 +18,38 @@ use crate::ground;
 use crate::types::LogId;
 use crate::types::error::StopReason;
 
-/// Shortest time between two looks whether one is due.
+/// Minimum interval between checks for a due snapshot.
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
-/// How long the next snapshot waits for a node that is getting one.
+/// Maximum time for which a snapshot is postponed while a node is receiving one.
 const SENDING_MAX: Duration = Duration::from_secs(600);
-/// How long it waits for that node to catch up with the log afterwards.
+/// Maximum additional time for that node to catch up with the Raft log.
 const CATCHING_UP_MAX: Duration = Duration::from_secs(60);
-/// Memory is not at stake before this many times the entries of a snapshot; then nothing is waited for.
+/// Once the Raft log has grown by this multiple of the snapshot interval, memory is at risk and snapshots are no longer
+/// postponed.
 const PATIENCE_FACTOR: u64 = 100;
 
-/// The nodes that are getting a snapshot from this one, or got one and are catching up.
+/// The nodes that are receiving a snapshot from this node, or are catching up after one.
 #[derive(Default)]
 pub(crate) struct Receivers(Mutex<BTreeMap<u64, Instant>>);
 
 impl Receivers {
-    /// A node is getting one.
+    /// Records that a transfer to this node has started.
     pub(crate) fn begins(&self, node: u64) {
         self.0.lock().insert(node, ground::now() + SENDING_MAX);
     }
 
-    /// It got it.
+    /// Records that the node has received the snapshot.
     pub(crate) fn got_it(&self, node: u64) {
         self.0.lock().insert(node, ground::now() + CATCHING_UP_MAX);
     }
 
-    /// It did not get it.
+    /// Records that the transfer failed.
     pub(crate) fn lost(&self, node: u64) {
         self.0.lock().remove(&node);
     }
 
-    /// Whether one of them still needs what a purge would take; `progress` is what each is known to
-    /// have, `None` where this node does not lead.
+    /// Returns whether any receiver still needs entries that a purge would remove. `progress` is each node's
+    /// replication progress, or `None` if this node is not the leader.
     fn need_the_log(
         &self,
         progress: Option<&BTreeMap<u64, Option<LogId>>>,
@@ -69,23 +70,23 @@ impl Receivers {
     }
 }
 
-/// What decides when the next snapshot is due.
+/// The task that triggers snapshots.
 pub(crate) struct Schedule {
     pub(crate) raft: Raft,
-    /// Entries from one to the next.
+    /// Number of entries between snapshots.
     pub(crate) entries: u64,
-    /// Entries kept behind it.
+    /// Number of entries kept behind a snapshot.
     pub(crate) keep: u64,
     pub(crate) receivers: Arc<Receivers>,
-    /// Told when the records take too much memory.
+    /// Notified when the records use too much memory.
     pub(crate) asked: Arc<Notify>,
 }
 
 impl Schedule {
-    /// Has snapshots built until the node stops.
+    /// Triggers snapshots until the node stops.
     pub(crate) async fn keep(self, mut stop: watch::Receiver<Option<StopReason>>) {
         let mut metrics = self.raft.metrics();
-        // The position of the newest one when the last one was asked for.
+        // Index of the newest snapshot at the time of the last trigger.
         let mut asked_at = None;
         loop {
             let due = {
@@ -108,7 +109,7 @@ impl Schedule {
                     return;
                 }
             }
-            // They change with each entry, and thousands make a snapshot.
+            // Rate-limit the checks: the metrics change with every entry, and snapshots are thousands of entries apart.
             let changed = async {
                 sleep(LOOK_PERIOD).await;
                 metrics.changed().await
@@ -146,19 +147,19 @@ mod tests {
             let progress = BTreeMap::from([(2, at(known)), (3, at(100))]);
             receivers.need_the_log(Some(&progress), 100, 10, now)
         };
-        assert!(!need(50, now), "nobody is getting one");
+        assert!(!need(50, now), "no node is receiving a snapshot");
         receivers.begins(2);
         assert!(need(50, now));
         receivers.got_it(2);
         assert!(need(80, now));
-        assert!(!need(95, now), "it is near the end");
-        assert!(!need(50, now), "and was forgotten");
+        assert!(!need(95, now), "the receiver has nearly caught up");
+        assert!(!need(50, now), "the receiver is no longer tracked");
         receivers.begins(2);
         assert!(!need(50, now + SENDING_MAX + SENDING_MAX));
         receivers.begins(2);
         receivers.lost(2);
         assert!(!need(50, now));
         receivers.begins(2);
-        assert!(!receivers.need_the_log(None, 100, 10, now), "a follower sends none");
+        assert!(!receivers.need_the_log(None, 100, 10, now), "a follower sends no snapshots");
     }
 }

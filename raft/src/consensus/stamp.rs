@@ -1,4 +1,5 @@
-//! What a leader adds to proposals: log time, wall time for display, and the only randomness there is.
+//! Stamps proposals on the leader with log time, wall time for display, and a random seed, which is the state machine's
+//! only source of randomness.
 
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use crate::ground;
 use crate::state::log_clock::LogClock;
 use crate::types::Batch;
 
-/// Stamps all proposals of an entry, as of now.
+/// Stamps all proposals of an entry with the current time.
 pub(crate) fn stamp(mut entry: Entry, clock: &LogClock) -> Batch {
     let (at, wall) = (clock.read(ground::now()), ground::wall());
     for proposal in &mut entry.proposals {

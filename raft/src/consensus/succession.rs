@@ -1,16 +1,16 @@
-//! A leader whose process is gone is succeeded at once, not after the election timeout.
+//! Fast failover: a leader whose process has exited is replaced immediately instead of after the election timeout.
 //!
-//! When the connection breaks over which the leader sends its entries, a follower knocks at the leader's
-//! address. *Refused* is the word of the leader's own kernel: nobody listens there any more. Then the
-//! follower lets go of its promise to that leader (openraft's lease, whose only use here is to keep
-//! elections from disturbing a leader that works: reads ask a quorum each time) and, in the order of
-//! the ids, stands for election after a trial vote. The others have seen the same, or refuse.
+//! When the leader's replication connection breaks, a follower probes the leader's address. *Connection refused* comes
+//! from the leader's own kernel and shows that nothing listens there any more. The follower then releases openraft's
+//! leader lease. (Here the lease only keeps elections from disrupting a working leader; reads always consult a quorum.)
+//! Followers then start elections with a pre-vote, in order of their ids. The other nodes have either observed the same
+//! or reject the pre-vote.
 //!
-//! A leader that is asked to stop hands over first ([`hand_over`]): the follower that has most of the log
-//! takes it up to its end and is elected at once.
+//! A leader that is asked to stop transfers leadership first ([`hand_over`]): the most up-to-date follower receives the
+//! rest of the Raft log and is elected immediately.
 //!
-//! A leader that hangs, or whose host or network is gone, refuses nothing: the election timeout finds
-//! it, as ever. A wrong guess costs a trial vote and changes nothing.
+//! If the leader hangs, or its host or network is down, the probe is not refused, and the normal election timeout
+//! applies. A false positive costs a pre-vote and changes nothing.
 
 use std::io::ErrorKind;
 use std::time::Duration;
@@ -25,22 +25,23 @@ use super::Raft;
 use crate::transport::peers::Peers;
 use crate::types::{TypeConfig, Vote};
 
-/// Longest wait for the answer to a knock, where the way is not longer.
+/// Timeout for a probe, in addition to the round-trip time.
 const KNOCK_PATIENCE: Duration = Duration::from_millis(100);
-/// Pauses before the knocks, milliseconds.
+/// Delay before each probe, in milliseconds.
 const KNOCK_PAUSES_MS: [u64; 5] = [0, 3, 6, 12, 24];
-/// Pause before the first follower stands for election, so that the others have seen what it has.
+/// Delay before the first follower starts an election, so that the others can detect the failure too.
 const HEAD_START: Duration = Duration::from_millis(15);
-/// Further pause of each next one; a successful election takes less.
+/// Additional delay for each further follower. A successful election takes less.
 const TURN: Duration = Duration::from_millis(60);
-/// How often each may stand: a log that is behind, or a follower that has seen nothing yet, refuses.
+/// Maximum number of election attempts per follower. An attempt fails if the candidate's Raft log is behind or another
+/// follower has not detected the failure yet.
 const ROUNDS_MAX: u32 = 10;
 
-/// How long a follower may take to succeed before the next try; that one gets twice as long, as it may be far away.
+/// Timeout for the first leadership transfer attempt. It doubles with each retry, because the follower may be far away.
 const TRY: Duration = Duration::from_millis(500);
 
-/// Gives the lead to this voter, or to the one that has most of the log, if this node leads. Tells who leads
-/// then; `None` if that is nobody else yet.
+/// If this node is the leader, transfers leadership to the given voter or else to the most up-to-date one. Returns the
+/// new leader, or `None` if no other node leads yet.
 pub(crate) async fn hand_over(
     raft: &Raft,
     own: u64,
@@ -62,10 +63,10 @@ pub(crate) async fn hand_over(
             match (leader, furthest) {
                 (Some(leader), _) if leader != own => return Some(leader),
                 (Some(_), Some(to)) => {
-                    tracing::info!(to, "hand the lead over");
+                    tracing::info!(to, "transferring leadership");
                     raft.trigger().transfer_leader(to).await.ok()?;
                 }
-                // Alone, or nobody leads: there is nothing to give.
+                // There is no suitable voter or no leader, so there is nothing to transfer.
                 _ => return None,
             }
             let succeeded = async {
@@ -82,18 +83,19 @@ pub(crate) async fn hand_over(
     timeout(patience, hands).await.ok().flatten()
 }
 
-/// Lets go of the promise that this node has given a leader by this very vote.
+/// Releases the lease that this node granted to a leader with this vote.
 pub(crate) async fn let_go(raft: &Raft, leader: u64, vote: Vote) -> Result<(), Fatal<TypeConfig>> {
-    // The lead goes to nobody: the end of the promise is all that comes of it here.
+    // This transfer names no successor, so its only local effect is to end the lease.
     let release = TransferLeaderRequest::new(vote, leader, None);
     raft.handle_transfer_leader(release).await.map(drop)
 }
 
-/// What a follower needs to succeed a leader.
+/// Detects that the leader's process has exited and starts an election.
 pub(crate) struct Succession {
     raft: Raft,
     peers: Peers,
-    /// The last vote that was let go of: a leader sends entries over several connections.
+    /// The last vote whose lease was released. It avoids duplicate failovers, because a leader uses several
+    /// connections.
     released: Mutex<Option<Vote>>,
 }
 
@@ -102,13 +104,13 @@ impl Succession {
         Self { raft, peers, released: Mutex::default() }
     }
 
-    /// The connection broke over which this node was sent entries.
+    /// Handles the loss of a connection over which this node received entries.
     pub(crate) async fn connection_lost(&self, node: u64) {
         let Some(vote) = self.vote_of(node) else { return };
         if !self.is_gone(node).await || self.released.lock().replace(vote) == Some(vote) {
             return;
         }
-        tracing::info!(node, "the leader's process is gone");
+        tracing::info!(node, "the leader's process has exited");
         let stopped = match let_go(&self.raft, node, vote).await {
             Ok(()) => self.stand(node, vote).await.err(),
             Err(fatal) => Some(fatal),
@@ -118,15 +120,15 @@ impl Succession {
         }
     }
 
-    /// Stands for election each time it is this node's turn, until somebody leads.
+    /// Starts an election in each of this node's time slots, until there is a new leader.
     async fn stand(&self, gone: u64, vote: Vote) -> Result<(), Fatal<TypeConfig>> {
         let successors: Vec<u64> = self.raft.voter_ids().filter(|id| *id != gone).collect();
         if !successors.contains(&self.peers.own.node) {
-            // A learner waits for whom the voters choose.
+            // A learner waits for the voters to elect a leader.
             return Ok(());
         }
         let before = successors.iter().filter(|id| **id < self.peers.own.node).count();
-        // A trial vote and a vote, each over a connection that may have to be made.
+        // Allow for a pre-vote and a vote, each of which may need a new connection.
         let distances = &self.peers.own.distances;
         let turn = TURN + 4 * distances.farthest(successors.iter().copied());
         let turns = |count: usize| turn.saturating_mul(u32::try_from(count).unwrap_or(u32::MAX));
@@ -141,14 +143,15 @@ impl Succession {
         Ok(())
     }
 
-    /// The vote that made this node the leader, if it is.
+    /// Returns the current vote if `node` is the leader.
     fn vote_of(&self, node: u64) -> Option<Vote> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
         (metrics.current_leader == Some(node)).then_some(metrics.vote)
     }
 
-    /// A dying process closes what it holds one by one: its listener may answer a moment longer.
+    /// Returns whether the node refuses connections. Probes several times, because an exiting process closes its
+    /// sockets one by one and its listener may briefly still accept.
     async fn is_gone(&self, node: u64) -> bool {
         let Some(address) = self.peers.address(node) else { return false };
         let patience = KNOCK_PATIENCE + self.peers.own.distances.there_and_back(node);

@@ -1,13 +1,13 @@
-//! Calls of openraft that nobody drops before their end.
+//! Runs openraft calls to completion, so that they are never cancelled.
 
 use std::future::Future;
 
-/// Lets a call go on to its end on the runtime of consensus, also when whoever waits for it gives up. `None`: it
-/// panicked, or the runtime is about to end.
+/// Spawns a call on the consensus runtime, so that it completes even if the caller stops waiting. Returns `None` if it
+/// panicked or the runtime is shutting down.
 ///
-/// Whoever calls in the moment in which openraft's task ends waits for that end on behalf of all others. If that call
-/// is dropped, nobody ever learns of the end: each later call panics, and after the first one by a poisoned lock
-/// (`RaftInner::join_core_task` of openraft 0.10.0-alpha.37).
+/// A call made just as openraft's core task ends joins that task on behalf of all other callers. If that call is
+/// dropped, the task's end is never recorded, and every later call panics, from the second on because of a poisoned
+/// lock (`RaftInner::join_core_task` in openraft 0.10.0-alpha.37).
 pub(crate) async fn whole<T: Send + 'static>(
     call: impl Future<Output = T> + Send + 'static,
 ) -> Option<T> {

@@ -1,16 +1,17 @@
-//! What a checkpoint's file says: which records belong to it, the machine, and what it changes.
+//! The checkpoint file format: the generation of records that it belongs to, the state machine, and the changed
+//! records.
 //!
 //! ```text
 //! "SV2CKPT1"
-//! head      length u32, bytes: generation and number of the records, lengths of what follows
-//! machine   the machine's snapshot
+//! header    length u32, bytes: generation and position of the records, lengths of what follows
+//! machine   the state machine's snapshot
 //! changes   key length u8, key, value length u32, value   (repeated)
-//!           for a record that was removed: a length of 2^32 - 1, and no value
+//!           for a removed record: a length of 2^32 - 1, and no value
 //! ```
 //!
-//! The changes lead the base from the checkpoint before to this one. They are in the base already when
-//! the file is used, but for a start after a crash in between: that writes them again. A snapshot from
-//! another node has none, since its records came with it.
+//! The changes advance the base records from the previous checkpoint to this one. They are normally in the base by the
+//! time the file is used; after a crash in between, startup applies them again. A snapshot from another node has no
+//! changes, because its records are transferred with it.
 
 use std::io::{self, Read};
 
@@ -22,38 +23,38 @@ use crate::state::records::{self, Written};
 use crate::types::codec;
 
 const MAGIC: &[u8; 8] = b"SV2CKPT1";
-/// Bytes of a head: a few numbers.
+/// Maximum size of the header, which holds only a few numbers.
 const HEAD_BYTES_MAX: u32 = 1024;
-/// Bytes of the machine; it is in memory on every node.
+/// Maximum size of the state machine's snapshot. Every node holds it in memory.
 pub(crate) const MACHINE_BYTES_MAX: u64 = 1024 * 1024 * 1024;
-/// Bytes of a record on its way.
+/// Maximum size of an encoded record's value.
 const VALUE_BYTES_MAX: u32 = 16 * 1024 * 1024;
-/// Stands for the length of a value that was removed.
+/// Value length that marks a removed record.
 const REMOVED: u32 = u32::MAX;
 
-/// The beginning of a checkpoint's file.
+/// Header of a checkpoint file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Head {
-    /// The generation of records that belongs to it.
+    /// The generation of records that belongs to the checkpoint.
     pub(crate) generation: u64,
-    /// The position that the changes lead from; its own if there are none.
+    /// The position to which the changes apply, or the checkpoint's own if there are none.
     pub(crate) from: u64,
-    /// Bytes of the machine.
+    /// Size of the state machine's snapshot.
     pub(crate) machine_bytes: u64,
-    /// How many changes follow.
+    /// Number of changes that follow.
     pub(crate) changes: u64,
 }
 
 impl Head {
-    /// The bytes that a file begins with.
+    /// Encodes the magic and the header.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let head = codec::encode(self);
-        let length = u32::try_from(head.len()).expect("a head is a few numbers");
+        let length = u32::try_from(head.len()).expect("the header is only a few numbers");
         [&MAGIC[..], &length.to_be_bytes(), &head].concat()
     }
 }
 
-/// The body of a checkpoint's file.
+/// Encodes the body of a checkpoint file.
 pub(crate) fn encode(generation: u64, from: u64, machine: &[u8], changes: &[Written]) -> Vec<u8> {
     let head = Head {
         generation,
@@ -75,7 +76,7 @@ pub(crate) fn encode(generation: u64, from: u64, machine: &[u8], changes: &[Writ
     body
 }
 
-/// One record behind others.
+/// Appends an encoded record.
 pub(crate) fn push_record(to: &mut Vec<u8>, key: &[u8], value: &[u8]) {
     push_key(to, key);
     to.extend_from_slice(&u32::try_from(value.len()).expect("values are bounded").to_be_bytes());
@@ -87,17 +88,17 @@ fn push_key(to: &mut Vec<u8>, key: &[u8]) {
     to.extend_from_slice(key);
 }
 
-/// The next record; `None` at the end.
+/// Reads the next record. Returns `None` at the end.
 pub(crate) fn read_record(from: &mut impl Read) -> io::Result<Option<KeyValue>> {
     match read_change(from)? {
         None => Ok(None),
         Some((key, Some(value))) => Ok(Some((key, value))),
-        Some((_, None)) => Err(io::Error::other("a record without a value")),
+        Some((_, None)) => Err(io::Error::other("a record has no value")),
     }
 }
 
-/// The next record, and whether it was removed; `None` at the end.
-#[expect(clippy::type_complexity, reason = "a change as it is read")]
+/// Reads the next change; a removed record has no value. Returns `None` at the end.
+#[expect(clippy::type_complexity, reason = "a key with an optional value")]
 fn read_change(from: &mut impl Read) -> io::Result<Option<(Vec<u8>, Option<Vec<u8>>)>> {
     let mut length = [0];
     if from.read(&mut length)? == 0 {
@@ -112,7 +113,7 @@ fn read_change(from: &mut impl Read) -> io::Result<Option<(Vec<u8>, Option<Vec<u
         return Ok(Some((key, None)));
     }
     if length > VALUE_BYTES_MAX {
-        return Err(io::Error::other("a record that is too large"));
+        return Err(io::Error::other("a record is too large"));
     }
     let mut value = Vec::new();
     from.take(u64::from(length)).read_to_end(&mut value)?;
@@ -123,54 +124,54 @@ fn cut() -> io::Error {
     io::ErrorKind::UnexpectedEof.into()
 }
 
-/// A checkpoint's file, read up to the machine.
+/// A checkpoint file whose header has been read.
 pub(crate) struct Opened {
     pub(crate) head: Head,
     body: SnapshotReader,
 }
 
 impl Opened {
-    /// Reads the head.
+    /// Opens a checkpoint and reads its header.
     pub(crate) fn of(file: &SnapshotFile) -> io::Result<Self> {
         let mut body = file.reader();
         let mut magic = [0; MAGIC.len()];
         body.read_exact(&mut magic)?;
         if &magic != MAGIC {
-            return Err(io::Error::other("not a checkpoint of a format known here"));
+            return Err(io::Error::other("unknown checkpoint format"));
         }
         let mut length = [0; 4];
         body.read_exact(&mut length)?;
         let length = u32::from_be_bytes(length);
         if length > HEAD_BYTES_MAX {
-            return Err(io::Error::other("a head that is too long"));
+            return Err(io::Error::other("the header is too long"));
         }
         let mut head = vec![0; length as usize];
         body.read_exact(&mut head)?;
         let head: Head = codec::decode(&head).map_err(io::Error::other)?;
         if head.machine_bytes > MACHINE_BYTES_MAX {
-            return Err(io::Error::other("a machine that is too large"));
+            return Err(io::Error::other("the state machine snapshot is too large"));
         }
         Ok(Self { head, body })
     }
 
-    /// Reads a checkpoint's head, once all of its file is what was written.
+    /// Verifies the whole file, then reads its header.
     pub(crate) fn check(file: &SnapshotFile) -> Result<Self, StorageError> {
         let read = || {
             io::copy(&mut file.reader(), &mut io::sink())?;
             Self::of(file)
         };
         let damaged = |error| {
-            StorageError::Corrupt(format!("the snapshot {} can't be read: {error}", file.name()))
+            StorageError::Corrupt(format!("cannot read the snapshot {}: {error}", file.name()))
         };
         read().map_err(damaged)
     }
 
-    /// Reads the machine's bytes piece by piece.
+    /// Returns a reader for the state machine's snapshot.
     pub(crate) fn machine(&mut self) -> impl Read + '_ {
         (&mut self.body).take(self.head.machine_bytes)
     }
 
-    /// Reads the whole of it, which is checked to its end.
+    /// Reads and verifies the rest of the file.
     pub(crate) fn read(mut self) -> io::Result<(Head, Snapshot, Vec<Written>)> {
         let mut machine = Vec::new();
         self.machine().read_to_end(&mut machine)?;
@@ -184,13 +185,13 @@ impl Opened {
             changes.push((key, value.map(Into::into)));
         }
         if changes.len() as u64 != self.head.changes {
-            return Err(io::Error::other("changes are missing"));
+            return Err(io::Error::other("the number of changes does not match the header"));
         }
         Ok((self.head, snapshot, changes))
     }
 }
 
-/// Brings a base to the position of a checkpoint, if a crash kept it from getting there.
+/// Advances the base records to a checkpoint's position, if a crash interrupted that step.
 pub(crate) fn catch_up(
     base: &Base,
     file: &SnapshotFile,
@@ -200,15 +201,15 @@ pub(crate) fn catch_up(
         return Ok(());
     }
     let damaged =
-        |error: io::Error| StorageError::Corrupt(format!("the snapshot can't be read: {error}"));
+        |error: io::Error| StorageError::Corrupt(format!("cannot read the snapshot: {error}"));
     let (head, _, changes) = Opened::of(file).and_then(Opened::read).map_err(damaged)?;
     if base.position() != head.from {
         return Err(StorageError::Corrupt(format!(
-            "the records are those of position {}, the snapshot needs those of {} or {position}",
+            "the records are at position {}, but the snapshot requires position {} or {position}",
             base.position(),
             head.from
         )));
     }
-    tracing::info!(raft.index = position, changes = changes.len(), "a checkpoint is finished");
+    tracing::info!(raft.index = position, changes = changes.len(), "completing an interrupted checkpoint");
     base.redo(position, records::changes(&changes))
 }

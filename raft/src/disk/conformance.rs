@@ -1,4 +1,5 @@
-//! openraft's own suite for storages, run against ours on a real disk, and what it does not ask.
+//! Runs openraft's storage conformance suite against this storage on a real disk, plus tests of what the suite does not
+//! cover.
 
 use std::sync::{Arc, mpsc};
 use std::thread;
@@ -36,7 +37,7 @@ impl StoreBuilder<TypeConfig, LogAdapter, StateMachine, TempDir> for Folders {
 
 fn stores(dir: &TempDir) -> (LogAdapter, StateMachine) {
     let (stores, _, state_machine) = open(dir);
-    // The suite purges what nobody has applied.
+    // The suite purges entries that were never applied, so mark everything as applied.
     let all = Replica::default();
     all.tell_applied(Some(at(u64::MAX)));
     (LogAdapter::new(stores, all), state_machine)
@@ -77,7 +78,7 @@ async fn what_waits_to_be_applied_is_not_purged_whatever_openraft_asks() {
     let entries = (0..10).map(|index| LogEntry::new(at(index), EntryPayload::Blank));
     log.blocking_append(entries).await.unwrap();
 
-    // Whoever reads the state holds back who applies entries to it.
+    // Holding a read lock on the state blocks the applier.
     let (reads, is_read) = mpsc::channel();
     let (go, may_go) = mpsc::channel::<()>();
     let reading = thread::spawn(move || {
@@ -88,7 +89,7 @@ async fn what_waits_to_be_applied_is_not_purged_whatever_openraft_asks() {
     is_read.recv().unwrap();
     let mut reader = log.clone();
     let applying = tokio::spawn(async move {
-        // As openraft does it: what is queued is read when it is its turn.
+        // Like openraft, read each queued range only when it is about to be applied.
         for queued in [0..5, 5..10] {
             let entries = reader.entries_stream(queued).await;
             machine.apply(Box::pin(entries.map_ok(|entry| (entry, None)))).await.unwrap();
@@ -102,7 +103,7 @@ async fn what_waits_to_be_applied_is_not_purged_whatever_openraft_asks() {
     reading.join().unwrap();
 
     log.purge(at(8)).await.unwrap();
-    assert_eq!(stores.log.range(), 9..10, "the next purge takes what stayed");
+    assert_eq!(stores.log.range(), 9..10, "the next purge removes the remaining entries");
 }
 
 #[tokio::test]

@@ -1,14 +1,14 @@
-//! openraft's log storage on top of the crate `storage`.
+//! openraft's log storage, implemented on the `storage` crate.
 //!
-//! An append returns when the entries can be read and calls back when they are durable; a vote returns
-//! when it is durable. Truncating, purging and saving the committed position wait for no disk
-//! (see [`serverv2_storage::LogStore`]).
+//! An append returns once the entries are readable, and calls back once they are durable. Saving a vote returns once it
+//! is durable. Truncating, purging and saving the committed position do not wait for the disk (see
+//! [`serverv2_storage::LogStore`]).
 //!
-//! An entry that is older than the log's cache is read from the disk on the caller's task: it happens
-//! while a node recovers, and for followers that are far behind.
+//! An entry that is no longer in the log's cache is read from disk on the caller's task. This happens during recovery
+//! and for followers that are far behind.
 //!
-//! No entry is purged before this node has applied it, whatever openraft wants: what is still queued for the
-//! state machine is read from here.
+//! No entry is purged before this node has applied it, even if openraft requests that, because entries queued for the
+//! state machine are read from here.
 
 use std::fmt::Debug;
 use std::io;
@@ -25,14 +25,14 @@ use crate::state::Replica;
 use crate::types::codec::{self, LogRecord};
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
-/// Bytes of entries in one read for replication.
+/// Maximum size of the entries in one read for replication.
 const REPLICATION_READ_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// The log as openraft wants it: storage and reader in one, clones share it.
+/// Implements openraft's log storage and log reader. Clones share the log.
 #[derive(Clone)]
 pub(crate) struct LogAdapter {
     stores: Arc<Stores>,
-    /// What the entries are applied to.
+    /// The state to which the entries are applied.
     replica: Replica,
 }
 
@@ -104,7 +104,7 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
         let (told, durable) = oneshot::channel();
         let done = Box::new(move |result| {
-            // A receiver that is gone is a node that stops.
+            // The receiver is dropped when the node is stopping.
             let _ = told.send(result);
         });
         self.stores.log.save_vote(codec::encode_vote(vote), done)?;
@@ -151,11 +151,11 @@ impl RaftLogStorage<TypeConfig> for LogAdapter {
     }
 
     async fn purge(&mut self, upto: LogId) -> Result<(), io::Error> {
-        // What stays is purged the next time. If the log ended before it, the next append would leave a hole, and is
-        // refused: this node ends rather than lose an entry, and finds all of them when it starts.
+        // Remaining entries are removed by the next purge. If the log ends before `upto`, the next append would leave a
+        // gap and is rejected: the node then stops rather than lose an entry, and recovers all entries on restart.
         let Some(applied) = self.replica.applied_up_to(upto) else { return Ok(()) };
         if applied.index < upto.index {
-            crate::seldom!(warn, ""; raft.index = upto.index, raft.applied = applied.index, "the log keeps what is not applied yet");
+            crate::seldom!(warn, ""; raft.index = upto.index, raft.applied = applied.index, "not purging Raft log entries that are not applied yet");
         }
         let about = codec::encode_log_id(applied);
         Ok(self.stores.log.purge(Purged { index: applied.index, about })?)

@@ -1,15 +1,15 @@
-//! A snapshot on its way: read in pieces here, put together in pieces there.
+//! Snapshot transfer: the sender streams a snapshot in chunks, and the receiver reassembles it.
 //!
 //! ```text
 //! Request::Snapshot { vote, meta, head }
-//! Piece  bytes of the machine            (repeated, until all of them came)
-//! Piece  records                         (repeated)
-//! End    crc32 of all pieces u32, number of records u64
+//! Chunk  bytes of the state machine      (repeated until all are sent)
+//! Chunk  records                         (repeated)
+//! End    crc32 of all chunks u32, number of records u64
 //! ```
 //!
-//! Neither side holds more than a few pieces. The sender reads the records as they were at the
-//! snapshot's position, while its own go on; the receiver fills a generation of its own, which counts
-//! for nothing until openraft has it installed. What breaks off is begun again from the start.
+//! Neither side buffers more than a few chunks. The sender reads the records as of the snapshot's position while its
+//! own records keep changing. The receiver fills a new generation of records, which is unused until openraft installs
+//! the snapshot. An interrupted transfer restarts from the beginning.
 
 use std::io::{self, Read};
 use std::sync::Arc;
@@ -21,20 +21,20 @@ use super::checkpoint::{self, Head, MACHINE_BYTES_MAX, Opened};
 use super::stores::Stores;
 use super::{Disk, Shot};
 
-/// Bytes of one piece, about.
+/// Approximate size of a chunk.
 const PIECE_BYTES: usize = 256 * 1024;
-/// Pieces between disk and network.
+/// Maximum number of chunks buffered between disk and network.
 const PIECES_WAITING_MAX: usize = 4;
 
-/// A snapshot that is being read.
+/// A snapshot that is being read for sending.
 pub(crate) struct Outgoing {
-    /// What the other side is told first.
+    /// The header, which is sent first.
     pub(crate) head: Head,
-    /// Its pieces; the last one is an [`Part::End`].
+    /// The snapshot's parts. The last is a [`Part::End`].
     pub(crate) parts: mpsc::Receiver<Result<Part, StorageError>>,
 }
 
-/// What is sent, in order.
+/// One part of a snapshot stream.
 #[derive(Debug)]
 pub(crate) enum Part {
     Piece(Vec<u8>),
@@ -42,8 +42,8 @@ pub(crate) enum Part {
 }
 
 impl Outgoing {
-    /// Begins to read the snapshot of this position. An error if that can't be, or not now: another
-    /// node may be getting one.
+    /// Starts reading the snapshot at this position. Fails if it is unreadable or temporarily unavailable, for example
+    /// while another node is receiving it.
     pub(crate) fn read(
         stores: &Arc<Stores>,
         file: &SnapshotFile,
@@ -53,16 +53,16 @@ impl Outgoing {
         let opened = Opened::of(file).map_err(|error| damaged(&error))?;
         let base = stores.records.valid();
         if base.generation() != opened.head.generation {
-            return Err(later("its records are gone"));
+            return Err(later("the snapshot's records no longer exist"));
         }
         let records = base.stream(position);
         let records =
-            records.ok_or_else(|| later("its records are being sent already, or have moved on"))?;
+            records.ok_or_else(|| later("the snapshot's records are already being sent, or have advanced past it"))?;
         let (to, parts) = mpsc::channel(PIECES_WAITING_MAX);
         let head = opened.head.clone();
         tokio::task::spawn_blocking(move || {
             if let Err(error) = send(opened, records, &to) {
-                // Whoever does not listen any more does not want to know either.
+                // The error is irrelevant if the receiver was dropped.
                 let _ = to.blocking_send(Err(error));
             }
         });
@@ -75,7 +75,7 @@ fn send(
     mut records: RecordStream,
     to: &mpsc::Sender<Result<Part, StorageError>>,
 ) -> Result<(), StorageError> {
-    let gone = || StorageError::Stopped("nobody wants the snapshot any more".to_owned());
+    let gone = || StorageError::Stopped("the snapshot's receiver was dropped".to_owned());
     let mut hash = crc32fast::Hasher::new();
     let mut piece = |bytes: Vec<u8>| {
         hash.update(&bytes);
@@ -110,14 +110,14 @@ fn send(
     to.blocking_send(Ok(Part::End { crc, records: count })).map_err(|_| gone())
 }
 
-/// A snapshot that is being received, beside whoever reads its parts.
+/// A snapshot that is being received. A separate task writes its parts.
 pub(crate) struct Incoming {
     parts: mpsc::Sender<Part>,
     whole: tokio::task::JoinHandle<Result<Shot, String>>,
 }
 
 impl Incoming {
-    /// Begins to write what comes.
+    /// Starts the task that writes the incoming parts.
     pub(crate) fn begin(disk: Disk, meta: Vec<u8>, position: u64, head: Head) -> Self {
         let (parts, from) = mpsc::channel(PIECES_WAITING_MAX);
         let whole = match disk {
@@ -130,19 +130,19 @@ impl Incoming {
         Self { parts, whole }
     }
 
-    /// Adds a part. False: the writer has failed, which [`Self::end`] explains.
+    /// Adds a part. Returns `false` if the writer has failed; [`Self::end`] then returns the error.
     pub(crate) async fn add(&self, part: Part) -> bool {
         self.parts.send(part).await.is_ok()
     }
 
-    /// Waits until all is on the disk; the file is to be installed.
+    /// Waits until everything is on disk and returns the snapshot to install.
     pub(crate) async fn end(self) -> Result<Shot, String> {
         drop(self.parts);
         self.whole.await.map_err(|error| error.to_string())?
     }
 }
 
-/// Puts the parts together; what comes of it is to be published or installed. Blocks.
+/// Reassembles the parts into a snapshot file, ready to be published or installed. This call blocks.
 pub(crate) fn receive(
     stores: &Stores,
     meta: &[u8],
@@ -155,13 +155,13 @@ pub(crate) fn receive(
     let mut parts = Pieces { parts, hash: crc32fast::Hasher::new(), rest: Vec::new(), given: 0 };
     let machine_bytes = head.machine_bytes;
     if machine_bytes > MACHINE_BYTES_MAX {
-        return Err("a machine that is too large was announced".to_owned());
+        return Err("the announced state machine snapshot is too large".to_owned());
     }
     let own = Head { generation: filling.generation(), from: position, changes: 0, ..head.clone() };
     let body = io::Cursor::new(own.encode()).chain((&mut parts).take(machine_bytes));
     let file = stores.snapshots.prepare(meta, body).map_err(|error| error.to_string())?;
     if parts.given < parts.rest.len() {
-        return Err("the machine is longer than was said".to_owned());
+        return Err("the state machine snapshot is longer than announced".to_owned());
     }
     let mut count = 0;
     loop {
@@ -178,18 +178,18 @@ pub(crate) fn receive(
             }
             Some(Part::End { crc, records }) if records == count => {
                 if crc != parts.hash.finalize() {
-                    return Err("the checksum of the snapshot does not hold".to_owned());
+                    return Err("the snapshot's checksum does not match".to_owned());
                 }
                 filling.finish(position).map_err(|error| error.to_string())?;
                 return Ok(file);
             }
-            Some(Part::End { .. }) => return Err("records are missing".to_owned()),
-            None => return Err("the snapshot broke off".to_owned()),
+            Some(Part::End { .. }) => return Err("the number of records does not match".to_owned()),
+            None => return Err("the snapshot transfer was interrupted".to_owned()),
         }
     }
 }
 
-/// The pieces that hold the machine, as a stream of bytes.
+/// Reads the state machine's chunks as a byte stream.
 struct Pieces {
     parts: mpsc::Receiver<Part>,
     hash: crc32fast::Hasher,
@@ -199,7 +199,7 @@ struct Pieces {
 
 impl Read for Pieces {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        // An empty piece is no end: a machine that ended there would be taken for a whole one.
+        // Skip empty chunks: returning 0 would signal the end and make a truncated snapshot look complete.
         while self.given == self.rest.len() {
             let Some(Part::Piece(bytes)) = self.parts.blocking_recv() else {
                 return Err(io::ErrorKind::UnexpectedEof.into());
@@ -216,5 +216,5 @@ impl Read for Pieces {
 }
 
 fn damaged(error: &io::Error) -> StorageError {
-    StorageError::Corrupt(format!("the snapshot can't be read: {error}"))
+    StorageError::Corrupt(format!("cannot read the snapshot: {error}"))
 }

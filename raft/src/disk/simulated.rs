@@ -1,9 +1,8 @@
-//! A disk in memory that knows what a power cut would leave.
+//! An in-memory disk that simulates power cuts.
 //!
-//! Writes reach it in the order in which they were asked for, and whoever reads sees them at once. They are
-//! durable after a sync, which takes its time and serves all that waited when it began. A power cut leaves
-//! what was synced and some of what was on its way, in order: any beginning of it. A process that is killed
-//! loses nothing of what it wrote.
+//! Writes are applied in order and are visible to readers immediately. They become durable after a sync, which takes
+//! time and covers all writes that were pending when it started. A power cut keeps the synced writes and a random
+//! prefix of the unsynced ones. A killed process loses no writes.
 
 mod log;
 
@@ -33,23 +32,23 @@ use crate::types::status::SavedVote;
 use crate::types::versions::own_level;
 use crate::types::{LogId, SnapshotMeta, Vote};
 
-/// Bytes of one piece of a snapshot on its way: small, so that there are several.
+/// Size of a snapshot chunk. Small, so that a snapshot has several.
 const PIECE_BYTES: usize = 4 * 1024;
-/// Pieces between disk and network.
+/// Maximum number of chunks buffered between disk and network.
 const PIECES_WAITING_MAX: usize = 4;
-/// Time for a sync, milliseconds, until somebody says otherwise.
+/// Default sync duration in milliseconds.
 const SYNC_MS: Range<u64> = 1..4;
 
-/// How a node ends.
+/// Kind of crash.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Crash {
-    /// Its process dies.
+    /// The process is killed.
     Kill,
-    /// Its machine loses power.
+    /// The host loses power.
     PowerCut,
 }
 
-/// One node's disk. It outlives the node; clones share it.
+/// One node's disk. It outlives the node, and clones share it.
 #[derive(Clone)]
 pub struct Disk(Arc<Shared>);
 
@@ -62,15 +61,15 @@ struct Shared {
 struct Content {
     boots: u64,
     sync_ms: Range<u64>,
-    /// As the node sees it.
+    /// The contents as the node sees them.
     seen: Files,
-    /// As a power cut leaves it.
+    /// The contents that are guaranteed to survive a power cut.
     safe: Files,
-    /// From the one to the other.
+    /// Writes that are visible but not yet durable.
     unsynced: VecDeque<(Write, Done)>,
 }
 
-/// Whom to tell when a write is durable.
+/// Callback to run once a write is durable.
 type Done = Option<Box<dyn FnOnce() + Send>>;
 
 #[derive(Clone, Default)]
@@ -92,7 +91,7 @@ enum Write {
     Snapshot(Image),
 }
 
-/// A snapshot with all records.
+/// A snapshot including all records.
 #[derive(Clone)]
 pub(crate) struct Image(Arc<Whole>);
 
@@ -119,7 +118,7 @@ impl Files {
 }
 
 impl Disk {
-    /// An empty disk that no other one is.
+    /// Creates an empty disk with this unique id.
     pub fn new(id: [u8; 16]) -> Self {
         let content = Content {
             boots: 0,
@@ -131,23 +130,23 @@ impl Disk {
         Self(Arc::new(Shared { id, state: Mutex::new(content), written: Notify::new() }))
     }
 
-    /// How long syncs take from here on.
+    /// Sets the duration of future syncs.
     pub fn set_sync_ms(&self, sync_ms: Range<u64>) {
         self.0.state.lock().sync_ms = sync_ms;
     }
 
-    /// Whether a vote was written that a power cut could take back.
+    /// Returns whether a vote was written that a power cut could lose.
     pub fn has_unsynced_vote(&self) -> bool {
         let content = self.0.state.lock();
         content.unsynced.iter().any(|(write, _)| matches!(write, Write::Vote(_)))
     }
 
-    /// The vote that a node which starts on it finds.
+    /// Returns the vote that a node would find on startup.
     pub fn vote(&self) -> Option<SavedVote> {
         self.0.state.lock().seen.vote.as_ref().map(SavedVote::of)
     }
 
-    /// The node has ended, and all its tasks with it. Tells how many writes are lost.
+    /// Simulates a crash after the node and all its tasks have stopped. Returns the number of lost writes.
     pub fn crash(&self, how: Crash) -> usize {
         let mut content = self.0.state.lock();
         let unsynced = std::mem::take(&mut content.unsynced);
@@ -162,7 +161,7 @@ impl Disk {
         unsynced.len() - kept
     }
 
-    /// A node starts on it: counts that, and begins to sync what it writes.
+    /// Opens the disk for a starting node: counts the boot and starts the sync task.
     pub(crate) fn open(&self) {
         self.0.state.lock().boots += 1;
         tokio::spawn(self.clone().sync());
@@ -203,11 +202,11 @@ impl Disk {
     async fn write_durably(&self, write: Write) -> io::Result<()> {
         let (told, durable) = oneshot::channel();
         let done = Box::new(move || {
-            // A receiver that is gone is a node that stops.
+            // The receiver is dropped when the node is stopping.
             let _ = told.send(());
         });
         self.write(write, Some(done));
-        durable.await.map_err(|_| io::Error::other("the disk is gone"))
+        durable.await.map_err(|_| io::Error::other("the disk has stopped"))
     }
 
     fn read<T>(&self, read: impl FnOnce(&Files) -> T) -> T {
@@ -232,10 +231,10 @@ impl Disk {
         self.read(|files| files.snapshot.clone()).map(Image::describe)
     }
 
-    /// Keeps a copy of the state as the newest snapshot.
+    /// Saves a copy of the state as the newest snapshot.
     pub(crate) async fn save(&self, copy: Copy) -> io::Result<BuiltSnapshot> {
         let Copy { meta, machine, layer } = copy;
-        // The layer is never forgotten: there is nothing below it.
+        // The layer holds all records, because a simulated disk has no base below it.
         let records = layer.written().into_iter();
         let records = records.filter_map(|(key, value)| Some((key, value?.to_vec()))).collect();
         let image = Image(Arc::new(Whole { meta, machine: machine.encode(), records }));
@@ -243,18 +242,18 @@ impl Disk {
         Ok(image.describe())
     }
 
-    /// The state that a snapshot is, which is this disk's own from here on; tells whether it was before.
+    /// Loads the state from a snapshot and makes it this disk's current snapshot. Also returns whether it already was.
     pub(crate) async fn take_over(
         &self,
         meta: &SnapshotMeta,
         snapshot: Shot,
     ) -> io::Result<(State, bool)> {
         let Shot::Simulated(image) = snapshot else {
-            return Err(io::Error::other("a snapshot of another disk"));
+            return Err(io::Error::other("the snapshot belongs to a different kind of disk"));
         };
         let (machine, _) = Snapshot::decode(&image.0.machine).map_err(io::Error::other)?.restore();
         if machine.level() > own_level() {
-            return Err(io::Error::other("a snapshot of a newer behaviour level"));
+            return Err(io::Error::other("the snapshot has a newer feature level"));
         }
         let current = self.read(|files| files.snapshot.clone());
         let is_own = current.is_some_and(|current| Arc::ptr_eq(&current.0, &image.0));
@@ -269,7 +268,7 @@ impl Disk {
         Ok((State { machine, records, applied: meta.last_log_id, members }, is_own))
     }
 
-    /// Puts together a snapshot that a peer sends.
+    /// Reassembles a snapshot that a peer sends.
     pub(crate) async fn receive(
         self,
         meta: Vec<u8>,
@@ -299,10 +298,10 @@ impl Disk {
                     return if whole {
                         Ok(Shot::Simulated(image))
                     } else {
-                        Err("the snapshot is not whole".to_owned())
+                        Err("the snapshot's checksum or record count does not match".to_owned())
                     };
                 }
-                None => return Err("the snapshot broke off".to_owned()),
+                None => return Err("the snapshot transfer was interrupted".to_owned()),
             }
         }
     }
@@ -313,7 +312,7 @@ impl Image {
         OpenraftSnapshot { meta: self.0.meta.clone(), snapshot: Shot::Simulated(self) }
     }
 
-    /// Begins to read it for a peer.
+    /// Starts streaming the snapshot for a peer.
     pub(crate) fn outgoing(&self) -> Outgoing {
         let Whole { meta, machine, records } = &*self.0;
         let head = Head {
@@ -330,7 +329,7 @@ impl Image {
         let (to, parts) = mpsc::channel(PIECES_WAITING_MAX);
         tokio::spawn(async move {
             for part in pieces.into_iter().map(Part::Piece).chain([end]) {
-                // Whoever does not listen any more does not want the rest.
+                // Stop if the receiver was dropped.
                 if to.send(Ok(part)).await.is_err() {
                     return;
                 }

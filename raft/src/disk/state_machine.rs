@@ -1,13 +1,13 @@
-//! openraft's view of the replicated state: apply entries, build and install snapshots.
+//! openraft's state machine implementation: applies entries, and builds and installs snapshots.
 //!
-//! The machine is in memory and belongs to the applier; what is durable is the log, the newest
-//! snapshot and the records as they were at that ([`crate::state::records`]). A restart installs that snapshot
-//! and applies the log from there.
+//! The state machine is in memory and owned by the applier. The durable data is the Raft log, the newest snapshot, and
+//! the records as of that snapshot ([`crate::state::records`]). A restart installs the snapshot and replays the log
+//! from there.
 //!
-//! Building a snapshot is a checkpoint: under the lock the machine is copied (rooms are shared, not
-//! copied) and the records' layer is frozen; both are written to one file, on a thread of the blocking
-//! pool, and the layer is then brought to the base. The applier goes on meanwhile. openraft purges the
-//! log only after that, so the log never misses what the base lacks.
+//! Building a snapshot takes a checkpoint. Under the lock, the state machine is cloned (rooms are shared, not copied)
+//! and the records' write layer is frozen. A blocking pool thread then writes both to one file and merges the layer
+//! into the base, while the applier continues. openraft purges the log only afterwards, so the log always contains
+//! everything that the base lacks.
 
 use std::io::{self, Read as _};
 use std::sync::Arc;
@@ -30,7 +30,7 @@ use crate::types::codec;
 use crate::types::versions::own_level;
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig};
 
-/// Entries handed to the applier at once.
+/// Maximum number of entries sent to the applier at once.
 const APPLY_ENTRIES_MAX: usize = 256;
 
 pub(crate) type BuiltSnapshot = openraft::alias::SnapshotOf<TypeConfig, Shot>;
@@ -49,15 +49,15 @@ pub(crate) struct SnapshotBuilder {
     onto: Onto,
 }
 
-/// Whose snapshot it will be.
+/// The storage to which a snapshot is written.
 enum Onto {
-    /// With the records as they were when the copy was made.
+    /// A data directory, with the base records at the time of the copy.
     Folder(Arc<Stores>, Base),
     #[cfg(feature = "simulation")]
     Simulated(super::simulated::Disk),
 }
 
-/// The state at one position, above the records as the disk has them.
+/// The state at one position, with the record changes that are not on disk yet.
 pub(crate) struct Copy {
     pub(crate) meta: SnapshotMeta,
     pub(crate) machine: Snapshot,
@@ -130,7 +130,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         snapshot: Shot,
     ) -> Result<(), io::Error> {
         let broken = self.replica.read().records.broken();
-        // Everything is checked before anything is replaced.
+        // Validate everything before replacing anything.
         let (state, is_own) = match &self.disk {
             Disk::Folder(stores) => {
                 let file = snapshot.into_file()?;
@@ -141,12 +141,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         };
         self.ask(|done| Work::Install { state: Box::new(state), done }).await?;
         if !is_own {
-            tracing::info!(raft.index = position(meta), "a peer's snapshot is installed");
+            tracing::info!(raft.index = position(meta), "installed a snapshot from a peer");
         }
         match &self.disk {
             Disk::Folder(stores) => {
                 let theirs = Arc::clone(stores);
-                // Nobody reads the old ones any more.
+                // The old generations of records have no readers any more.
                 blocking(stores, move || Ok(theirs.records.drop_others()?)).await
             }
             #[cfg(feature = "simulation")]
@@ -168,7 +168,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> Result<BuiltSnapshot, io::Error> {
         let copy =
-            self.copy.take().ok_or_else(|| io::Error::other("one builder builds one snapshot"))?;
+            self.copy.take().ok_or_else(|| io::Error::other("this builder has already built its snapshot"))?;
         match &self.onto {
             Onto::Folder(stores, base) => {
                 save(stores, base.clone(), self.replica.clone(), copy).await
@@ -179,7 +179,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     }
 }
 
-/// Writes a checkpoint, then brings the base to it.
+/// Writes a checkpoint, then advances the base records to it.
 async fn save(
     stores: &Arc<Stores>,
     base: Base,
@@ -199,17 +199,17 @@ async fn save(
         let about = codec::encode_snapshot_meta(&meta);
         let file = to.snapshots.save(position, &about, &body[..])?;
         drop(body);
-        // Not so if one from elsewhere came first; that one brought its own records.
+        // This has no effect if a peer's snapshot was installed first, because that brought its own records.
         base.redo(position, records::changes(&changes))?;
         replica.write().records.forget(&layer);
         let (changes, ms) = (changes.len(), began.elapsed().as_millis());
-        tracing::info!(raft.index = position, bytes, changes, ms, "a snapshot is saved");
+        tracing::info!(raft.index = position, bytes, changes, ms, "saved a snapshot");
         describe(file)
     })
     .await
 }
 
-/// Reads a checkpoint and its records, and makes it this node's own; tells whether it was before.
+/// Loads a checkpoint and its records, and makes it this node's current snapshot. Also returns whether it already was.
 async fn take_over(
     stores: &Arc<Stores>,
     meta: SnapshotMeta,
@@ -222,7 +222,7 @@ async fn take_over(
             Opened::of(&file).and_then(Opened::read).map_err(|error| damaged(&error))?;
         let (machine, _) = machine.restore();
         if machine.level() > own_level() {
-            return Err(damaged(&"it is of a newer behaviour level"));
+            return Err(damaged(&"it has a newer feature level"));
         }
         let is_own = own.snapshots.current().is_some_and(|current| current.is_same(&file));
         let base =
@@ -234,7 +234,7 @@ async fn take_over(
     .await
 }
 
-/// Makes a snapshot from elsewhere this node's own; gives the records that came with it.
+/// Makes an external snapshot this node's current one, and returns the records that came with it.
 fn adopt(
     stores: &Stores,
     meta: &SnapshotMeta,
@@ -246,9 +246,9 @@ fn adopt(
         stores.snapshots.publish(file, position(meta))?;
         return Ok(stores.records.switch_to(head.generation)?);
     }
-    // A file that no peer sent: all its records must be in it.
+    // This file was not received from a peer, so it must contain all of its records.
     let mut filling =
-        stores.records.begin()?.ok_or_else(|| damaged(&"another one is coming in"))?;
+        stores.records.begin()?.ok_or_else(|| damaged(&"another snapshot is being received"))?;
     if head.from != 0 {
         return Err(damaged(&"its records are missing"));
     }
@@ -267,7 +267,7 @@ fn adopt(
     Ok(stores.records.switch_to(generation)?)
 }
 
-/// The position of the log that a snapshot is the state at.
+/// Returns the Raft log index of a snapshot.
 pub(crate) fn position(meta: &SnapshotMeta) -> u64 {
     meta.last_log_id.map_or(0, |last| last.index)
 }
@@ -278,10 +278,10 @@ fn describe(file: SnapshotFile) -> Result<BuiltSnapshot, io::Error> {
 }
 
 fn damaged(why: &dyn std::fmt::Display) -> io::Error {
-    StorageError::Corrupt(format!("the snapshot can't be read: {why}")).into()
+    StorageError::Corrupt(format!("cannot read the snapshot: {why}")).into()
 }
 
-/// Works on a thread of the blocking pool; the error of a disk is kept in its own words.
+/// Runs a closure on the blocking pool. A storage error is also recorded in its original form.
 async fn blocking<T: Send + 'static>(
     stores: &Arc<Stores>,
     work: impl FnOnce() -> Result<T, io::Error> + Send + 'static,

@@ -1,4 +1,4 @@
-//! An open data folder: the log, the newest snapshot and the records that belong to it.
+//! An open data directory: the Raft log, the newest snapshot and its records.
 
 use std::io;
 use std::sync::{Arc, OnceLock};
@@ -10,20 +10,20 @@ use super::checkpoint;
 use crate::types::codec::{self, LogRecord};
 use crate::types::status::SavedVote;
 
-/// A node's open data folder. Everything in it closes in this order when the last user is gone.
+/// The stores of a node's open data directory. They close in field order when the last reference is dropped.
 pub(crate) struct Stores {
     pub(crate) log: LogStore<LogRecord>,
     pub(crate) snapshots: SnapshotStore,
     pub(crate) records: RecordStore,
     pub(crate) folder: Folder,
-    /// The first error that openraft got, in its own words.
+    /// The first error returned to openraft, in its original form.
     failed: OnceLock<StorageError>,
-    /// Dropped last: tells that the folder may be opened again.
+    /// Dropped last, to signal that the directory can be reopened.
     _closed: oneshot::Sender<()>,
 }
 
 impl Stores {
-    /// Opens a folder for a node; the receiver ends when all of it is closed. Blocks on the disk.
+    /// Opens a node's data directory. The receiver completes once all stores are closed. Blocks on disk I/O.
     #[cfg(test)]
     pub(crate) fn open(
         path: &std::path::Path,
@@ -32,7 +32,7 @@ impl Stores {
         Self::of(Folder::open(path, node)?, 0)
     }
 
-    /// The same with a folder that is open already, and takes the place of one that was opened so often.
+    /// Opens the stores of an already open directory. `boots` is the boot count of the directory that it replaces.
     pub(crate) fn of(
         mut folder: Folder,
         boots: u64,
@@ -53,7 +53,7 @@ impl Stores {
         ))
     }
 
-    /// Says what a start goes on from.
+    /// Logs the state from which the node starts.
     pub(crate) fn announce(&self) {
         let vote = self.log.vote().and_then(|bytes| codec::decode_vote(&bytes).ok());
         let vote = vote.as_ref().map(SavedVote::of);
@@ -64,16 +64,16 @@ impl Stores {
             raft.first = range.start,
             raft.end = range.end,
             raft.snapshot = self.snapshots.position(),
-            "the data folder is open"
+            "opened the data directory"
         );
     }
 
-    /// What stopped the log, or could not be read of it.
+    /// Returns the error that stopped the Raft log or occurred while reading it.
     pub(crate) fn failed(&self) -> Option<StorageError> {
         self.failed.get().cloned().or_else(|| self.log.failed())
     }
 
-    /// Keeps an error, and makes it one for openraft.
+    /// Records an error and converts it for openraft.
     pub(crate) fn note(&self, error: StorageError) -> io::Error {
         let _ = self.failed.set(error.clone());
         error.into()
@@ -88,7 +88,7 @@ impl Stores {
     }
 }
 
-/// The newest checkpoint and its records. What is damaged is made anew, if the log has all of it.
+/// Opens the newest checkpoint and its records. Corrupt state is rebuilt if the Raft log is complete.
 fn open_state(
     folder: &Folder,
     log: &LogStore<LogRecord>,
@@ -98,7 +98,7 @@ fn open_state(
         Err(StorageError::Corrupt(why)) if is_whole => {
             tracing::warn!(
                 why,
-                "the state is damaged, it is made anew from the log, which is whole"
+                "the stored state is corrupt; rebuilding it from the complete Raft log"
             );
             folder.discard_state()?;
             check_state(folder, log)
@@ -115,21 +115,21 @@ fn check_state(
     let purged = log.purged().map_or(0, |purged| purged.index);
     if snapshots.position() < purged {
         return Err(StorageError::Corrupt(format!(
-            "the log is purged up to {purged}, and the snapshot that led there is gone"
+            "the Raft log is purged up to {purged}, but the snapshot that covers those entries is missing"
         )));
     }
     let records = open_records(folder, &snapshots)?;
     Ok((snapshots, records))
 }
 
-/// The records that belong to the newest checkpoint, as it left them.
+/// Opens the records of the newest checkpoint, at its position.
 fn open_records(folder: &Folder, snapshots: &SnapshotStore) -> Result<RecordStore, StorageError> {
     let Some(file) = snapshots.current() else {
         let records = RecordStore::open(folder, 0)?;
         return match records.valid().position() {
             0 => Ok(records),
             position => Err(StorageError::Corrupt(format!(
-                "the records are those of position {position}, and the snapshot of it is gone"
+                "the records are at position {position}, but the matching snapshot is missing"
             ))),
         };
     };

@@ -1,7 +1,7 @@
-//! What a file can hold: log records, votes, positions, what is said about snapshots, checkpoints.
+//! Property tests of the on-disk encodings: log records, votes, log ids, snapshot metadata and checkpoints.
 //!
-//! The checksums are those of the crate `storage`, which hands out nothing that changed; here bytes
-//! are looked at that passed them and are wrong all the same.
+//! The `storage` crate verifies checksums and never returns modified data. These tests cover bytes that pass the
+//! checksum but are still invalid.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -23,7 +23,7 @@ fn snapshot_meta() -> impl Strategy<Value = SnapshotMeta> {
     })
 }
 
-/// What decodes says the same again.
+/// Checks that bytes are either rejected or decode to a value that round-trips.
 fn is_refused_or_stable<T>(
     bytes: &[u8],
     decode: impl Fn(&[u8]) -> Result<T, String>,
@@ -100,7 +100,7 @@ proptest! {
         let found = read(&bytes);
         let mut again = Vec::new();
         found.iter().for_each(|(key, value)| checkpoint::push_record(&mut again, key, value));
-        prop_assert!(bytes.starts_with(&again), "whatever was read stood there");
+        prop_assert!(bytes.starts_with(&again), "the decoded records must be a prefix of the input");
     }
 }
 
@@ -120,7 +120,7 @@ fn a_checkpoint_whose_machine_is_shorter_than_it_says_is_refused() {
 }
 
 proptest! {
-    // Each case is a file that is synced to the disk.
+    // Use few cases, because each one syncs a file to disk.
     #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
 
     #[test]
@@ -138,7 +138,7 @@ proptest! {
         let (head, _, read) = Opened::of(&file).and_then(Opened::read).unwrap();
         prop_assert_eq!((head.machine_bytes as usize, &read), (machine.len(), &changes));
 
-        // Written with a checksum that holds, as a defect of ours would write it.
+        // Write the corrupt body with a valid checksum, as a bug in the writer would.
         let body = damaged(body, &damages);
         let file = store.save(2, b"", &body[..]).unwrap();
         if let Ok((head, machine, changes)) = Opened::of(&file).and_then(Opened::read) {

@@ -1,4 +1,4 @@
-//! openraft's log storage on a simulated disk, with the bytes that a real one would have.
+//! openraft's log storage on a simulated disk, with the same encoding as on a real one.
 
 use std::cell::Cell;
 use std::fmt::Debug;
@@ -15,12 +15,12 @@ use crate::state::Replica;
 use crate::types::codec::LogRecord;
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
-/// A defect of all disks, for as long as the simulation lasts.
+/// A defect injected into all disks for the whole simulation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Planted {
-    /// Entries count as durable before they are.
+    /// Entries are reported as durable before they are synced.
     AppendUnsynced,
-    /// So does a vote.
+    /// Votes are reported as durable before they are synced.
     VoteUnsynced,
 }
 
@@ -28,7 +28,7 @@ thread_local! {
     static PLANTED: Cell<Option<Planted>> = const { Cell::new(None) };
 }
 
-/// Plants a defect into this thread's nodes.
+/// Injects a defect into the nodes on this thread.
 pub fn plant(defect: Planted) {
     PLANTED.set(Some(defect));
 }
@@ -37,12 +37,12 @@ fn is_planted(defect: Planted) -> bool {
     PLANTED.get() == Some(defect)
 }
 
-/// The log of one disk; clones share it.
+/// The Raft log of one disk. Clones share it.
 #[derive(Clone)]
 pub(crate) struct Log(Disk, Replica);
 
 impl Disk {
-    /// `replica`: what its entries are applied to.
+    /// Returns this disk's Raft log. `replica` is the state to which its entries are applied.
     pub(crate) fn log(&self, replica: Replica) -> Log {
         Log(self.clone(), replica)
     }
