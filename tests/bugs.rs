@@ -1,4 +1,4 @@
-//! The bugs that `make bugs` plants stand beside the code and not in it, and still fit it.
+//! Checks that the bug patches for `make bugs`, which are kept outside the sources, still apply.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,10 +6,10 @@ use std::process::Command;
 #[test]
 fn each_planted_bug_fits_the_sources_as_they_are() {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("chaos/bugs/plant.sh");
-    let copy = tempfile::tempdir().expect("make a temporary folder");
+    let copy = tempfile::tempdir().expect("create a temporary directory");
     let planted = Command::new("bash").arg(script).arg(copy.path()).output();
-    let planted = planted.expect("bash can be started");
+    let planted = planted.expect("run bash");
     assert!(planted.status.success(), "{}", String::from_utf8_lossy(&planted.stderr));
     let names = std::fs::read_to_string(copy.path().join("raft/machine/src/planted.txt"));
-    assert_eq!(names.expect("the copy knows their names").lines().count(), 15);
+    assert_eq!(names.expect("the patched copy lists the bug names").lines().count(), 15);
 }

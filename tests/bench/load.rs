@@ -1,16 +1,16 @@
-//! A full node: what 10,000 idle sockets and 500 battles beside them cost, and that nobody suffers.
+//! Load test of a fully loaded node: the cost of 10,000 idle sockets and 500 battles, and whether any player is
+//! affected.
 //!
-//! Run with `make load`, or `make load LOAD="2000 100 30"` for so many idle sockets, battles and seconds. With a
-//! fourth number each sync of each disk takes at least so many milliseconds.
-//! Three real nodes with the election limits that they have by default; every idle socket is on the leader,
-//! and so are seven of eight fighters: the others are spread over the two followers. Clients share the
-//! machine with the nodes.
+//! Run it with `make load`, or with `make load LOAD="2000 100 30"` to set the number of idle sockets, battles and
+//! seconds. A fourth number sets the minimum time of each disk sync in milliseconds. It starts three real nodes with
+//! the default election timeouts. All idle sockets and seven of every eight players connect to the leader, and the
+//! other players are split between the followers. The clients share the host with the nodes.
 //!
-//! Times are printed only: they belong to a machine. What must hold on any machine of two cores is checked,
-//! and whatever does not ends the program with exit code 1: there was no election, no socket was cut, no battle
-//! ended otherwise than by playing, no player was refused or waited in vain, and all of them played.
+//! Times are only printed, because they depend on the hardware. The program exits with code 1 if a condition that must
+//! hold on any two-core host fails: there must be no election, no disconnected socket, no battle ended other than by
+//! play, and no rejected or timed-out player, and all players must play.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
@@ -33,13 +33,13 @@ use harness::{Server, guest};
 const IDLE: usize = 10_000;
 const BATTLES: usize = 500;
 const SECONDS: usize = 60;
-/// Connections being made at once.
+/// Number of concurrent connection attempts.
 const DIALS: usize = 64;
-/// Clients of one source address: a port each.
+/// Number of clients per source IP address, each of which needs a port.
 const PER_ADDRESS: usize = 5_000;
-/// One fighter in so many is on a follower.
+/// One in this many players connects to a follower.
 const ELSEWHERE: usize = 8;
-/// Ticks of the kernel's accounting in a second.
+/// Kernel clock ticks per second in CPU accounting.
 const TICKS: f64 = 100.0;
 
 #[tokio::main]
@@ -81,12 +81,12 @@ async fn main() -> ExitCode {
             cut.fetch_add(1, Ordering::Relaxed);
         })
     };
-    // They live while others dial: nobody may be silent for long.
+    // Start each socket's task as soon as it connects, so that it responds to heartbeats while the others connect.
     let dial = |(at, id): (usize, String)| connect(full, at, id);
     let dials = futures::stream::iter(idle_ids.into_iter().enumerate().map(dial));
     let sockets: Vec<_> = dials.buffer_unordered(DIALS).map(live).collect().await;
     let took = began.elapsed().as_secs_f64();
-    // Both heartbeats have been exchanged then.
+    // By then both kinds of heartbeat have been exchanged.
     tokio::time::sleep(Duration::from_secs(12)).await;
     let after = full.resident_kib();
     println!(
@@ -116,7 +116,7 @@ async fn main() -> ExitCode {
         .map(|(team, mut fighter)| {
             let ledger = ledger.clone();
             tokio::spawn(async move {
-                // The last battle of each is cut short by the end of the program.
+                // Each player's last battle is interrupted when the program exits.
                 while Instant::now() < until {
                     fighter.fight_once(team, manner, &ledger).await?;
                 }
@@ -129,7 +129,7 @@ async fn main() -> ExitCode {
     println!("rooms: {}", trio.stats(leader).await["rooms"]);
     report(&ledger);
     let terms_after = trio.terms().await;
-    println!("idle sockets cut: {} of {}", cut.load(Ordering::Relaxed), sockets.len());
+    println!("idle sockets disconnected: {} of {}", cut.load(Ordering::Relaxed), sockets.len());
     println!("terms {terms:?} -> {terms_after:?}");
     println!("load average after: {}", load_average());
 
@@ -140,25 +140,25 @@ async fn main() -> ExitCode {
         }
     };
     must(terms == terms_after, "there was an election");
-    must(cut.load(Ordering::Relaxed) == 0, "idle sockets were cut");
-    must(ledger.acks_of("ready") >= 2 * battles, "not all players came to play");
+    must(cut.load(Ordering::Relaxed) == 0, "idle sockets were disconnected");
+    must(ledger.acks_of("ready") >= 2 * battles, "not all players became ready");
     must(ledger.ended_otherwise_than("all_pet_fainted") == 0, "battles ended early");
-    must(ledger.refusals.lock().is_empty(), "honest players were refused");
+    must(ledger.refusals.lock().is_empty(), "legitimate players were rejected");
     let (lost, hung) = suffered(fights).await;
-    must(lost == 0, &format!("{lost} players were cut"));
-    must(hung == 0, &format!("{hung} players waited in vain"));
+    must(lost == 0, &format!("{lost} players were disconnected"));
+    must(hung == 0, &format!("{hung} players timed out"));
     if broken.is_empty() {
-        println!("all promises were kept");
+        println!("all checks passed");
         return ExitCode::SUCCESS;
     }
-    eprintln!("NOT KEPT: {}", broken.join("; "));
+    eprintln!("FAILED: {}", broken.join("; "));
     ExitCode::FAILURE
 }
 
-/// How many players have lost their connection, and how many were not answered.
+/// Returns how many players were disconnected, and how many timed out.
 async fn suffered(fights: Vec<JoinHandle<Result<(), Gone>>>) -> (usize, usize) {
     let (mut lost, mut hung) = (0, 0);
-    // The others are in the middle of a battle.
+    // Unfinished tasks are still in a battle.
     for fight in fights.into_iter().filter(JoinHandle::is_finished) {
         match fight.await {
             Ok(Ok(())) => {}
@@ -169,12 +169,12 @@ async fn suffered(fights: Vec<JoinHandle<Result<(), Gone>>>) -> (usize, usize) {
     (lost, hung)
 }
 
-/// Makes accounts.
+/// Creates guest accounts.
 async fn guests(server: &Server, count: usize) -> Vec<String> {
     futures::stream::iter((0..count).map(|_| guest(server))).buffer_unordered(DIALS).collect().await
 }
 
-/// Connects a player; addresses of this machine take turns, since each has only so many ports.
+/// Connects a player. Uses several local IP addresses, because each has a limited number of ports.
 async fn connect(server: &Server, at: usize, id: String) -> Light {
     let from = Ipv4Addr::new(127, 0, 0, u8::try_from(2 + at / PER_ADDRESS).unwrap_or(255));
     Light::connect(server, &id, from).await
@@ -184,16 +184,16 @@ fn cpu(trio: &Trio) -> Vec<u64> {
     trio.nodes.iter().map(cpu_ticks).collect()
 }
 
-/// Processor time that a node has used.
+/// Returns the CPU time that a node has used, in ticks.
 fn cpu_ticks(node: &Server) -> u64 {
     let stat = std::fs::read_to_string(format!("/proc/{}/stat", node.pid())).unwrap_or_default();
-    // The name in parentheses may contain anything; user and system time stand 12 fields behind it.
+    // The name in parentheses can contain any characters. User and system time are the 12th and 13th fields after it.
     let fields = stat.rsplit_once(')').map_or("", |(_, fields)| fields);
     let times = fields.split_whitespace().skip(11).take(2);
     times.filter_map(|ticks| ticks.parse::<u64>().ok()).sum()
 }
 
-/// Waits, and says what the nodes used meanwhile.
+/// Waits, and returns a summary of the nodes' CPU and memory use in that time.
 async fn usage(what: &str, trio: &Trio, before: &[u64], seconds: usize) -> String {
     let began = Instant::now();
     tokio::time::sleep(Duration::from_secs(seconds as u64)).await;
@@ -213,8 +213,8 @@ fn report(ledger: &Ledger) {
             |share: f64| took[((took.len() - 1) as f64 * share) as usize].as_secs_f64() * 1_000.0;
         println!("{name:24} {:6}  {:7.1}  {:7.1}  {:7.1}", took.len(), at(0.5), at(0.99), at(1.0));
     }
-    println!("refusals: {:?}", ledger.refusals.lock());
-    println!("ends, for one player each: {:?}", ledger.ends.lock());
+    println!("rejections: {:?}", ledger.refusals.lock());
+    println!("battle endings, counted per player: {:?}", ledger.ends.lock());
 }
 
 fn load_average() -> String {

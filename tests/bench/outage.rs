@@ -1,17 +1,17 @@
-//! What players notice when Redis is killed, comes back empty, is flushed, hangs, can't be reached by the leader, or is
-//! full: three real processes with battles and logins going on, and a window of the same length and load just before
-//! each fault to compare it with.
+//! Redis outage benchmark: the effect on players when Redis is killed, restarts empty, is flushed, hangs, is
+//! unreachable from the leader, or is full. It uses three real processes with ongoing battles and logins, and compares
+//! each fault with a baseline window of the same length and load just before it.
 //!
-//! Run with `cargo bench --bench outage`, or `… -- 60 30 10` for so many battles, seconds of a long fault and of a short
-//! one. Figures are printed only: they belong to a machine, whose cores the clients share. What must hold
-//! on any is checked, and whatever does not ends the program with exit code 1: nothing was lost or refused, and
-//! other services were told all that is soon behind the return.
+//! Run it with `cargo bench --bench outage`. Append `-- 60 30 10` to set the number of battles and the lengths of long
+//! and short faults in seconds. Latencies are only printed, because they depend on the host, whose cores the clients
+//! share. The program exits with code 1 if a hardware-independent condition fails: nothing may be lost or rejected, and
+//! Redis must be resynchronised soon after it recovers.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
-// And what benches share.
+// Code shared by the benchmarks.
 #[path = "parts/mod.rs"]
 mod parts;
 
@@ -39,19 +39,19 @@ const BATTLES: usize = 60;
 const LONG_S: usize = 30;
 const SHORT_S: usize = 10;
 const MANNER: Manner = Manner { think_ms: (500, 1_500), turns_max: 40 };
-/// Between two logins at a node.
+/// Interval between logins on each node.
 const LOGINS: Duration = Duration::from_millis(500);
-/// The load runs for so long before anything is timed.
+/// Warm-up time before measurements start.
 const WARM: Duration = Duration::from_secs(10);
-/// Other services are told all that is so soon behind the return.
+/// Time after its recovery within which Redis must be resynchronised.
 const PROMISED: Duration = Duration::from_secs(5);
-/// How long that is waited for, to know it.
+/// Timeout for measuring the resynchronisation.
 const PATIENCE: Duration = Duration::from_secs(20);
 const LOOK: Duration = Duration::from_millis(50);
-/// How much longer than without the fault 99 of 100 waits may be, milliseconds.
+/// Acceptable increase of the p99 latency over the baseline, in milliseconds.
 const LATER_MS: f64 = 50.0;
 
-/// What becomes of Redis, in this order: each begins where the one before has left it.
+/// The Redis faults, in order. Each starts from the state that the previous one left.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Fault {
     Killed,
@@ -68,7 +68,7 @@ impl Fault {
         (Self::RestartedEmpty, "restarted empty"),
         (Self::Flushed, "FLUSHALL"),
         (Self::Paused, "SIGSTOP"),
-        (Self::CutFromLeader, "cut from the leader"),
+        (Self::CutFromLeader, "unreachable (leader)"),
         (Self::Full, "maxmemory reached"),
     ];
 
@@ -90,12 +90,12 @@ impl Fault {
         }
     }
 
-    /// Whether all is to be told again from its beginning on.
+    /// Whether Redis must be resynchronised from the start of the fault.
     fn is_a_return(self) -> bool {
         matches!(self, Self::RestartedEmpty | Self::Flushed)
     }
 
-    /// Whether that is so from its end on.
+    /// Whether Redis must be resynchronised from the end of the fault.
     fn is_over_at_the_end(self) -> bool {
         matches!(self, Self::Paused | Self::CutFromLeader | Self::Full)
     }
@@ -120,7 +120,7 @@ async fn main() -> ExitCode {
         [number(LONG_S), number(SHORT_S)].map(|seconds| Duration::from_secs(seconds as u64));
 
     let mut redis = Redis::start().await;
-    // All nodes reach Redis over a way of their own, in all windows.
+    // Each node reaches Redis through its own proxy, in all windows.
     let links = Links::to(&[redis.port(); 3]).await;
     let trio = Trio::start_with(|at, options| {
         let url = format!("redis://{}", links.address(at, at));
@@ -144,7 +144,7 @@ async fn main() -> ExitCode {
         let mut revoked = Vec::new();
         for (fault, name) in Fault::ALL {
             let lasts = fault.lasts(long, short);
-            // A Redis that has been killed is to come back, not to be calm.
+            // Redis is still down from the previous fault, so there is no baseline window.
             if fault != Fault::RestartedEmpty {
                 sleep(lasts).await;
             }
@@ -173,12 +173,12 @@ async fn main() -> ExitCode {
     report.end()
 }
 
-/// Battles of two players on two nodes, one after the other.
+/// Plays successive battles between two players on two nodes.
 async fn fight(nodes: &[Server], at: usize, queue: &Queue, book: &Arc<Book>) {
     let places = [0, 1].map(|further| nodes[(at + further) % nodes.len()].address());
     for life in 0.. {
         let mut rng = StdRng::seed_from_u64((at + 1_000 * life) as u64);
-        // Whoever has lost something begins anew; the book knows.
+        // Start again with new players after a loss, which has already been recorded.
         let Err(Lost) = live(places, queue, &mut rng, book).await;
     }
 }
@@ -196,16 +196,16 @@ async fn live(
     }
 }
 
-/// A new player and his token.
+/// Creates a guest and returns the player id and access token.
 async fn account(node: SocketAddr) -> (String, Option<String>) {
     let path = "/api/v1/auth/create-guest";
     let made = Http::to(node, Method::POST, path).send().await.json();
-    let text = |value: &Value| value.as_str().expect("a text").to_owned();
+    let text = |value: &Value| value.as_str().expect("a string").to_owned();
     let data = &made["data"];
     (text(&data["playerId"]), Some(text(&data["auth"]["accessToken"])))
 }
 
-/// Logins, refreshes, lists of sessions and logouts at a node, one after the other.
+/// Repeatedly logs in, refreshes the token, lists sessions and logs out on one node.
 async fn keep_accounts(nodes: &[Server], at: usize, book: &Arc<Book>) {
     let node = &nodes[at];
     let timed = async |request: Http| -> Value {
@@ -238,7 +238,7 @@ async fn keep_accounts(nodes: &[Server], at: usize, book: &Arc<Book>) {
     }
 }
 
-/// Logs somebody out through this node; gives his token.
+/// Logs a new guest out through this node, and returns the revoked token.
 async fn log_out(node: &Server) -> String {
     let (_, token) = account(node.address()).await;
     let token = token.expect("guests have tokens here");
@@ -248,8 +248,8 @@ async fn log_out(node: &Server) -> String {
     token
 }
 
-/// How long it takes until other services are told all that is now: the mirror's index, these revocations, and a sign
-/// of each instance.
+/// Measures the time until Redis is up to date: the mirror's index, the given revocations, and a heartbeat from each
+/// instance.
 async fn told_all(redis: &Redis, nodes: &[Server], leader: usize, revoked: &[String]) -> Told {
     let (began, wall_s) = (Instant::now(), jwt::now());
     let health = Http::get(&nodes[leader], "/health").send().await.json();
@@ -274,7 +274,7 @@ async fn told_all(redis: &Redis, nodes: &[Server], leader: usize, revoked: &[Str
     Told::Never
 }
 
-/// When other services were told all that is.
+/// Result of waiting for Redis to be resynchronised.
 #[derive(Clone, Copy)]
 enum Told {
     NotAsked,
@@ -282,7 +282,7 @@ enum Told {
     Never,
 }
 
-/// What is printed, and what was not kept.
+/// Prints the results and collects the failed checks.
 #[derive(Default)]
 struct Report {
     rows: usize,
@@ -294,7 +294,8 @@ impl Report {
     fn add(&mut self, name: &str, before: &Chapter, amid: &Chapter, told: Told) {
         if self.rows == 0 {
             println!(
-                "\nfault                what                 count   p50 ms   p99 ms   before: count   p50 ms   p99 ms   p99 later by"
+                "\nfault                what                 count   p50 ms   p99 ms   before: count   p50 ms   \
+                 p99 ms   p99 increase"
             );
         }
         self.rows += 1;
@@ -319,32 +320,32 @@ impl Report {
             }
         }
         let Chapter { matches, turns, lost, refusals, .. } = amid;
-        println!("{name:20} {matches} matches, {turns} turns; lost {lost}, refused {refusals:?}");
+        println!("{name:20} {matches} matches, {turns} turns; lost {lost}, rejected {refusals:?}");
         for (when, of) in [("before", before), ("amid", amid)] {
             if of.lost > 0 || !of.refusals.is_empty() {
                 self.broken
-                    .push(format!("{when} {name}: lost {}, refused {:?}", of.lost, of.refusals));
+                    .push(format!("{when} {name}: lost {}, rejected {:?}", of.lost, of.refusals));
             }
         }
         match told {
             Told::NotAsked => {}
             Told::After(time) => {
-                println!("{name:20} all told {:.1} s behind the return", time.as_secs_f64());
+                println!("{name:20} resynchronised {:.1} s after recovery", time.as_secs_f64());
                 if time > PROMISED {
-                    self.broken.push(format!("{name}: told only after {time:?}"));
+                    self.broken.push(format!("{name}: resynchronised only after {time:?}"));
                 }
             }
-            Told::Never => self.broken.push(format!("{name}: not told all in {PATIENCE:?}")),
+            Told::Never => self.broken.push(format!("{name}: not resynchronised within {PATIENCE:?}")),
         }
     }
 
     fn end(self) -> ExitCode {
-        println!("99 of 100 waited longer by more than {LATER_MS} ms: {:?}", self.later);
+        println!("p99 increased by more than {LATER_MS} ms: {:?}", self.later);
         if self.broken.is_empty() {
-            println!("all promises were kept");
+            println!("all checks passed");
             return ExitCode::SUCCESS;
         }
-        eprintln!("NOT KEPT: {}", self.broken.join("; "));
+        eprintln!("FAILED: {}", self.broken.join("; "));
         ExitCode::FAILURE
     }
 }

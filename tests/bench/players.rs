@@ -1,11 +1,11 @@
-//! What many accounts cost: memory, disk, checkpoints, a start, and a node that catches up on all of
-//! them while the others serve.
+//! Benchmark with many accounts: memory, disk, checkpoints, startup time, and catch-up of one node while the others
+//! serve.
 //!
-//! Run with `cargo bench --bench players`, or `… -- 200000` for so many accounts instead of a million.
-//! Nodes run in this process: what the kernel tells of its memory includes the callers. It prints and
-//! checks nothing; numbers belong to a machine.
+//! Run it with `cargo bench --bench players`. Append `-- 200000` to set the number of accounts, which is a million by
+//! default. The nodes run in this process, so the reported memory includes the callers. It only prints results and
+//! checks nothing, because they depend on the hardware.
 
-#![expect(clippy::unwrap_used, reason = "a bench that fails may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "a panic is the right way for a benchmark to fail")]
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -19,9 +19,9 @@ use serverv2_raft::{Cluster, ClusterSecret, NodeConfig};
 
 const PLAYERS: u64 = 1_000_000;
 const CALLERS: u64 = 1_024;
-/// Accounts between two lines.
+/// Number of accounts per output line.
 const LINE: u64 = 100_000;
-/// Share of the accounts that a node misses which is away.
+/// The stopped node misses the number of accounts divided by this.
 const MISSED: u64 = 3;
 const PROBES: usize = 500;
 
@@ -48,7 +48,7 @@ async fn alone(players: u64) {
         made = until;
         println!("{made:>9} {rate:>8.0} {:>6} {:>6}", memory_mib(), disk_mib(dir.path()));
     }
-    // Few of them are in memory.
+    // Few of these accounts are in memory.
     let mut reads = Vec::new();
     for number in (0..players).step_by((players / 1_000) as usize) {
         let began = Instant::now();
@@ -89,7 +89,7 @@ async fn three(missed: u64) {
     create(&first, 0..missed).await;
     let mut before = probe(&first, || true).await;
     println!(
-        "three nodes: one missed {missed} accounts; commits of the others: {}",
+        "three nodes: one missed {missed} accounts; commit latency of the others: {}",
         quantiles(&mut before)
     );
     let applied = first.status().applied;
@@ -102,7 +102,7 @@ async fn three(missed: u64) {
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
     println!(
-        "it is back after {:?}; commits meanwhile: {}",
+        "it caught up after {:?}; commit latency meanwhile: {}",
         began.elapsed(),
         quantiles(&mut during)
     );
@@ -118,7 +118,7 @@ async fn start(config: &NodeConfig) -> Cluster {
     cluster
 }
 
-/// Makes accounts with many callers at once.
+/// Creates accounts from many concurrent callers.
 async fn create(cluster: &Cluster, numbers: std::ops::Range<u64>) {
     let next = Arc::new(AtomicU64::new(numbers.start));
     let callers = (0..CALLERS).map(|_| {
@@ -140,7 +140,7 @@ async fn create(cluster: &Cluster, numbers: std::ops::Range<u64>) {
     }
 }
 
-/// One command after the other, each timed.
+/// Measures the latency of sequential commands.
 async fn probe(cluster: &Cluster, over: impl Fn() -> bool) -> Vec<Duration> {
     let mut took = Vec::new();
     while took.len() < PROBES || !over() {
@@ -153,7 +153,7 @@ async fn probe(cluster: &Cluster, over: impl Fn() -> bool) -> Vec<Duration> {
 }
 
 fn player(number: u64) -> PlayerId {
-    // Spread over the whole range, as drawn ids are.
+    // Spread the ids over the whole range, like random ids.
     let mixed = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mut entropy = [0; 32];
     entropy[..8].copy_from_slice(&mixed.to_be_bytes());

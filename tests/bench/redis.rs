@@ -1,15 +1,15 @@
-//! What Redis costs and how quick it is: commands for a match and for a turn, round trips as the nodes see them,
-//! announcements and battle events from node to node, and how far behind the mirror is at a thousand matches a minute.
+//! Redis cost and latency benchmark: commands per match and per turn, round trips as measured by the nodes, cross-node
+//! announcements and battle events, and mirror lag at 1,000 matches per minute.
 //!
-//! Run with `cargo bench --bench redis`, or `… -- 60 500 1000` for so many seconds of each load, announcements and matches
-//! a minute. Three real processes; clients share their machine. It prints and checks nothing; numbers belong to a
-//! machine.
+//! Run it with `cargo bench --bench redis`. Append `-- 60 500 1000` to set the seconds per load, the number of
+//! announcements and the matches per minute. It uses three real processes, which share the host with the clients. It
+//! only prints results and checks nothing, because they depend on the hardware.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
-// And what benches share.
+// Code shared by the benchmarks.
 #[path = "parts/mod.rs"]
 mod parts;
 
@@ -36,14 +36,14 @@ const ANNOUNCEMENTS: usize = 500;
 const MATCHES_PER_MINUTE: usize = 1_000;
 const ADMIN: &str = "ann@game.example";
 const NEWS: &str = "announcement";
-/// Duos that wait for their turn to queue: more than there are battles at once.
+/// Number of player pairs. It exceeds the number of concurrent battles, so some are always waiting to queue.
 const DUOS: usize = 120;
-/// Turns of a battle: two lengths, to tell a turn's cost from a match's.
+/// Two battle lengths, to separate the cost of a turn from that of a match.
 const FEW: Manner = Manner { think_ms: (300, 900), turns_max: 2 };
 const MANY: Manner = Manner { think_ms: (300, 900), turns_max: 8 };
-/// Nothing is counted before the load has run for so long.
+/// Warm-up time before measurements start.
 const WARM: Duration = Duration::from_secs(10);
-/// Between two announcements.
+/// Pause between announcements.
 const PAUSE: Duration = Duration::from_millis(20);
 
 #[tokio::main]
@@ -69,7 +69,7 @@ async fn main() {
     }
 }
 
-/// Announces through one node, one after the other, to a player on each.
+/// Sends sequential announcements through one node to a player on each node.
 async fn announce(nodes: &[Server], relay: &Relay, count: usize, with_redis: bool) {
     let token = admin(&nodes[0], relay).await;
     let book = Arc::<Book>::default();
@@ -77,9 +77,9 @@ async fn announce(nodes: &[Server], relay: &Relay, count: usize, with_redis: boo
     for node in nodes {
         let id = guest(node).await;
         let mut player =
-            Player::connect(node.address(), &id, None, &book).await.expect("a guest is let in");
-        // Its session is open once this is answered.
-        player.ask("getServerState", &[]).await.expect("it is answered");
+            Player::connect(node.address(), &id, None, &book).await.expect("a guest can connect");
+        // The session is open once this is acked.
+        player.ask("getServerState", &[]).await.expect("the request is acked");
         players.push(player);
     }
     let (mut here, mut there, mut apart) = (Vec::new(), Vec::new(), Vec::new());
@@ -95,9 +95,9 @@ async fn announce(nodes: &[Server], relay: &Relay, count: usize, with_redis: boo
                 Heard::Told(name, data) => name == NEWS && *data == number,
                 _ => false,
             };
-            heard.push(player.until(is_it).await.expect("everybody hears it"));
+            heard.push(player.until(is_it).await.expect("every player receives the announcement"));
         }
-        assert_eq!(telling.await.expect("it does not panic").status, 200);
+        assert_eq!(telling.await.expect("the request task does not panic").status, 200);
         here.push(heard[0] - sent);
         for other in &heard[1..] {
             there.push(*other - sent);
@@ -107,12 +107,12 @@ async fn announce(nodes: &[Server], relay: &Relay, count: usize, with_redis: boo
     }
     let way = if with_redis { "through Redis" } else { "between peers" };
     println!("announcements {way}: {count}, a socket on each of three nodes");
-    print("request to a socket of the same node", &mut here, "ms");
-    print("request to a socket of another node", &mut there, "ms");
-    print("from the one to the other", &mut apart, "ms");
+    print("request to a socket on the same node", &mut here, "ms");
+    print("request to a socket on another node", &mut there, "ms");
+    print("difference between the two", &mut apart, "ms");
 }
 
-/// Binds the admin's address to a new player; gives his token.
+/// Binds the admin's email address to a new player, and returns the access token.
 async fn admin(node: &Server, relay: &Relay) -> String {
     let id = guest(node).await;
     let ask = json!({"email": ADMIN, "playerId": id, "purpose": "bind"});
@@ -124,7 +124,7 @@ async fn admin(node: &Server, relay: &Relay) -> String {
     bound.json()["auth"]["accessToken"].as_str().expect("an access token").to_owned()
 }
 
-/// Matches at a steady pace, with few turns and with many.
+/// Runs matches at a steady rate, first with few turns and then with many.
 async fn loads(redis: &Redis, trio: &Trio, span: Duration, per_minute: usize) {
     let idle = Costs::over(redis, trio, span, Chapter::default).await;
     println!("\nidle: {}", idle.rates());
@@ -143,7 +143,7 @@ async fn loads(redis: &Redis, trio: &Trio, span: Duration, per_minute: usize) {
         let (_, mut costs) = tokio::join!(futures::future::join_all(duos), measured);
         let Chapter { times, matches, turns, lost, refusals } = &mut costs.chapter;
         println!(
-            "\n{:.0} matches a minute, {:.1} turns each; lost {lost}, refused {refusals:?}",
+            "\n{:.0} matches per minute, {:.1} turns each; lost {lost}, rejected {refusals:?}",
             *matches as f64 / costs.seconds * 60.0,
             *turns as f64 / (*matches).max(1) as f64,
         );
@@ -154,15 +154,15 @@ async fn loads(redis: &Redis, trio: &Trio, span: Duration, per_minute: usize) {
         costs.print_times();
         loads.push(costs);
     }
-    println!("\nwhat a match and a turn cost, beside what three idle nodes ask:");
-    price("commands, those in scripts too", &idle, &loads, |costs| costs.commands.values().sum());
-    price("scripts of the mirror", &idle, &loads, |costs| {
+    println!("\ncost per match and per turn, above that of three idle nodes:");
+    price("commands, including in scripts", &idle, &loads, |costs| costs.commands.values().sum());
+    price("mirror scripts", &idle, &loads, |costs| {
         costs.commands.get("evalsha").copied().unwrap_or_default()
     });
     price("round trips", &idle, &loads, |costs| costs.trips.values().sum());
 }
 
-/// Solves for the two prices: both loads have their own numbers of matches and turns.
+/// Solves for the cost per match and per turn, from two loads with different numbers of each.
 fn price(what: &str, idle: &Costs, loads: &[Costs], of: impl Fn(&Costs) -> f64) {
     let [few, many] = loads else { return };
     let rest = of(idle) / idle.seconds;
@@ -172,10 +172,10 @@ fn price(what: &str, idle: &Costs, loads: &[Costs], of: impl Fn(&Costs) -> f64) 
     let determinant = m1 * t2 - m2 * t1;
     let a_match = (above(few) * t2 - above(many) * t1) / determinant;
     let a_turn = (m1 * above(many) - m2 * above(few)) / determinant;
-    println!("  {what:36} idle {rest:6.1}/s; a match {a_match:6.2}, a turn {a_turn:6.2}");
+    println!("  {what:36} idle {rest:6.1}/s; per match {a_match:6.2}, per turn {a_turn:6.2}");
 }
 
-/// Battles until it is over.
+/// Plays battles until `over` is set.
 async fn fight(
     nodes: &[Server],
     at: usize,
@@ -188,7 +188,7 @@ async fn fight(
     let [here, there] = [0, 1].map(|further| &nodes[(at + further) % nodes.len()]);
     let players = [(guest(here).await, None), (guest(there).await, None)];
     let nodes = [here.address(), there.address()];
-    // The book counts what was lost.
+    // The lost connection has already been recorded.
     let Ok(mut duo) = Duo::connect(nodes, &players, book).await else { return };
     while !over.load(Ordering::Relaxed) && duo.fight(queue, manner, &mut rng).await.is_ok() {}
 }

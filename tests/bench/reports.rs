@@ -1,11 +1,11 @@
-//! What many battle reports cost, and what it costs to ask for them beside many players.
+//! Benchmark of the cost of storing many battle reports, and of querying them with many players.
 //!
-//! Run with `cargo bench --bench reports`, or `… -- 20000 200000` for so many reports and players
-//! instead of 100,000 and a million. The log is filled with commands, without sockets or battles; then a
-//! whole server is started on it and asked through its routes. It prints and checks nothing but that
-//! answers are answers; numbers belong to a machine.
+//! Run it with `cargo bench --bench reports`. Append `-- 20000 200000` to set the numbers of reports and players, which
+//! are 100,000 and a million by default. It fills the Raft log directly with commands, without sockets or battles, then
+//! starts a full server on that data and queries its routes. It prints results, which depend on the hardware, and only
+//! checks that the requests succeed.
 
-#![expect(clippy::unwrap_used, reason = "a bench that fails may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "a panic is the right way for a benchmark to fail")]
 
 use std::io::Write;
 use std::path::Path;
@@ -35,9 +35,9 @@ use tower::ServiceExt;
 const REPORTS: u64 = 100_000;
 const PLAYERS: u64 = 1_000_000;
 const CREATORS: u64 = 1_024;
-/// Pairs of players who fight at once.
+/// Number of player pairs that battle concurrently.
 const PAIRS: u64 = 256;
-/// Turns of the battle that every report tells of.
+/// Number of turns in each report.
 const TURNS: u64 = 12;
 const QUESTIONS: usize = 200;
 
@@ -70,14 +70,14 @@ async fn fill(folder: &Path, reports: u64, players: u64) {
     println!("a report of {TURNS} turns has {} bytes, compressed", rendered.len());
     let rendered = Blob(rendered.into());
     let began = Instant::now();
-    // One pair after the other joins: both of a pair meet.
+    // Pairs join one at a time, so that the two players of a pair are matched.
     let joining = Arc::new(tokio::sync::Mutex::new(()));
     let next = Arc::new(AtomicU64::new(0));
     let fighting = (0..PAIRS).map(|pair| {
         let (cluster, joining, next) = (cluster.clone(), joining.clone(), next.clone());
         let rendered = rendered.clone();
         tokio::spawn(async move {
-            // Far apart among the players.
+            // Spread the players over the whole range.
             let step = players / (2 * PAIRS);
             let both = [2 * pair, 2 * pair + 1].map(|side| session(side * step));
             for session in &both {
@@ -128,7 +128,7 @@ async fn open(cluster: &Cluster, session: &SessionKey) {
     cluster.propose(open, None).await.unwrap();
 }
 
-/// Messages like those of a battle, as they are stored.
+/// Returns sample battle messages in the stored format.
 fn rendered() -> Vec<u8> {
     let message = |number: u64| {
         let hp = 341 - number % 300;
@@ -171,17 +171,17 @@ async fn ask(folder: &Path, reports: u64) {
     assert_eq!(get(&service, "/api/v1/players?search=yer%20999").await["data"][0]["wins"], 0);
     println!("first search, which reads all names: {:?}, {}", began.elapsed(), costs(folder));
     for (what, path) in [
-        ("the newest 20, whole", "/api/v1/battles".to_owned()),
-        ("the newest 100, whole", "/api/v1/battles?limit=100".to_owned()),
-        ("20 from the middle, whole", format!("/api/v1/battles?offset={}", reports / 2)),
+        ("the newest 20, in full", "/api/v1/battles".to_owned()),
+        ("the newest 100, in full", "/api/v1/battles?limit=100".to_owned()),
+        ("20 from the middle, in full", format!("/api/v1/battles?offset={}", reports / 2)),
         ("one report", format!("/api/v1/battles/{id}")),
         ("20 of a player", format!("/api/v1/players/{player}/battles?offset=40")),
         ("a player", format!("/api/v1/players/{player}")),
         ("a player's statistics", format!("/api/v1/players/{player}/stats")),
         ("all statistics", "/api/v1/statistics".to_owned()),
-        ("a search for a few", "/api/v1/players?search=YER%2099999".to_owned()),
-        ("a search for all", "/api/v1/players?search=player&limit=50".to_owned()),
-        ("a search for nobody", "/api/v1/players?search=nobody".to_owned()),
+        ("a search with few results", "/api/v1/players?search=YER%2099999".to_owned()),
+        ("a search that matches all", "/api/v1/players?search=player&limit=50".to_owned()),
+        ("a search with no results", "/api/v1/players?search=nobody".to_owned()),
     ] {
         let mut took = Vec::new();
         for _ in 0..QUESTIONS {
@@ -191,7 +191,7 @@ async fn ask(folder: &Path, reports: u64) {
         }
         println!("{what:<28} {}", quantiles(&mut took));
     }
-    println!("after all questions: {}", costs(folder));
+    println!("after all queries: {}", costs(folder));
     app.cluster.shutdown().await;
 }
 
@@ -202,7 +202,7 @@ async fn get(service: &Router, path: &str) -> Value {
     serde_json::from_slice(&response.into_body().collect().await.unwrap().to_bytes()).unwrap()
 }
 
-/// Makes accounts with many callers at once.
+/// Creates accounts from many concurrent callers.
 async fn create(cluster: &Cluster, players: u64) {
     let next = Arc::new(AtomicU64::new(0));
     let callers = (0..CREATORS).map(|_| {
@@ -229,7 +229,7 @@ fn session(number: u64) -> SessionKey {
 }
 
 fn player(number: u64) -> PlayerId {
-    // Spread over the whole range, as drawn ids are.
+    // Spread the ids over the whole range, like random ids.
     let mixed = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let mut entropy = [0; 32];
     entropy[..8].copy_from_slice(&mixed.to_be_bytes());

@@ -1,14 +1,14 @@
-//! Purges that race with applying, for a long time: three real processes with a snapshot every few
-//! entries and hardly a log behind it, under constant load, killed and started again all the while.
+//! Soak test for log purges racing with applies. Three real processes take a snapshot every few entries and retain very
+//! little log, under constant load, while they are repeatedly killed and restarted.
 //!
-//! openraft is known to have panicked on machines of two cores when a purge overtook an apply that was
-//! still queued (its issue 2116). So a process that ends by itself is expected here: it is counted,
-//! started again, and must come back with nothing missing. What must hold is checked after each
-//! disturbance: no acknowledged command is missing on any node, and none was done that was not asked for.
+//! openraft is known to have panicked on two-core hosts when a purge overtook a queued apply (openraft issue 2116). A
+//! process exiting on its own is therefore expected here: it is counted and restarted, and must recover with nothing
+//! missing. After each disturbance, the test checks that every node has all acknowledged commands and none that were
+//! never sent.
 //!
-//! Run with `cargo bench --bench soak`, or `… -- 1800` for half an hour instead of a minute.
+//! Run it with `cargo bench --bench soak`. Append `-- 1800` to run for half an hour instead of a minute.
 
-// The tests' way to start servers; they need more of it.
+// The integration tests' server harness, of which this benchmark uses only a part.
 #[path = "../it/harness/mod.rs"]
 #[expect(dead_code, unused_imports, reason = "shared with the tests")]
 mod harness;
@@ -29,28 +29,28 @@ use harness::process::Options;
 use harness::{Http, Server, eventually, guest};
 
 const SECONDS: u64 = 60;
-/// Callers of each node.
+/// Number of callers per node.
 const CALLERS: usize = 16;
-/// The cluster is under load for about so long before each disturbance.
+/// Range of the time under load before each disturbance.
 const CALM_MS: std::ops::Range<u64> = 500..4_000;
 const SNAPSHOT_ENTRIES: &str = "100";
 const KEEP_ENTRIES: &str = "100";
-/// What a caller waits after a failure.
+/// Delay before a caller retries after a failure.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Renames one guest of its own to the next number, again and again.
+/// A caller that repeatedly renames its own guest to the next number.
 struct Caller {
     guest: String,
-    /// The last number that was acknowledged, and the last one that was asked for.
+    /// The last number that was acknowledged, and the last that was requested.
     acknowledged: AtomicU64,
     asked: AtomicU64,
     busy: AtomicBool,
 }
 
-/// What callers share.
+/// State shared by the callers.
 #[derive(Default)]
 struct Load {
-    /// Where each node is, if it is.
+    /// Each node's address, or `None` while it is down.
     nodes: [Mutex<Option<SocketAddr>>; 3],
     resting: AtomicBool,
     acknowledged: AtomicU64,
@@ -126,7 +126,7 @@ async fn line(began: Instant, load: &Load, counts: &Counts, trio: &Trio) {
     );
 }
 
-/// One after another, with no pause but after a failure.
+/// Sends renames back to back, pausing only after a failure.
 async fn call(caller: Arc<Caller>, node: usize, load: Arc<Load>) {
     loop {
         caller.busy.store(true, Ordering::SeqCst);
@@ -152,7 +152,7 @@ async fn call(caller: Arc<Caller>, node: usize, load: Arc<Load>) {
     }
 }
 
-/// Kills one node or all, and starts again whoever is not there.
+/// Kills zero, one or all nodes, then restarts every node that is down.
 async fn disturb(trio: &mut Trio, load: &Load, rng: &mut StdRng, counts: &mut Counts) {
     let victims = match rng.random_range(0..8) {
         0 => vec![0, 1, 2],
@@ -166,7 +166,7 @@ async fn disturb(trio: &mut Trio, load: &Load, rng: &mut StdRng, counts: &mut Co
         counts.panics += u64::from(has_panicked);
         counts.ended_by_themselves += u64::from(has_ended);
         if has_ended {
-            println!("node {} ended by itself\n{}", at + 1, node.log_tail());
+            println!("node {} exited on its own\n{}", at + 1, node.log_tail());
         }
         if has_ended || victims.contains(&at) {
             *load.nodes[at].lock() = None;
@@ -180,7 +180,7 @@ async fn disturb(trio: &mut Trio, load: &Load, rng: &mut StdRng, counts: &mut Co
     }
 }
 
-/// With all callers at rest: no node lacks what was acknowledged.
+/// Pauses the callers and checks that every node has all acknowledged renames.
 async fn check(trio: &Trio, load: &Load, callers: &[Arc<Caller>]) {
     load.resting.store(true, Ordering::SeqCst);
     let at_work = || async { callers.iter().any(|caller| caller.busy.load(Ordering::SeqCst)) };
@@ -199,7 +199,7 @@ async fn check(trio: &Trio, load: &Load, callers: &[Arc<Caller>]) {
     load.resting.store(false, Ordering::SeqCst);
 }
 
-/// The number that a node knows a guest by; 0 as long as it has its first name.
+/// Returns the number in a guest's name on a node, or 0 if the guest still has its initial name.
 async fn number(node: &Server, guest: &str) -> Option<u64> {
     let path = format!("/api/v1/auth/check-player/{guest}");
     let answer = Http::get(node, &path).exchange().await.ok()?;

@@ -1,4 +1,4 @@
-//! A disk that fails when a test says so: `disk.c` is preloaded into the process that uses it.
+//! A disk that fails on demand, implemented by preloading `disk.c` into the process that uses it.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -6,32 +6,32 @@ use std::sync::OnceLock;
 
 const SOURCE: &str = include_str!("disk.c");
 
-/// What the disk does.
+/// Behaviour of the disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Disk {
-    /// What it should.
+    /// Works normally.
     Healthy,
-    /// No sync succeeds.
+    /// Every sync fails.
     Broken,
-    /// Each sync takes so many milliseconds.
+    /// Each sync takes this many milliseconds.
     Slow(u32),
-    /// There is no room for anything new.
+    /// No space is left for new data.
     Full,
 }
 
-/// The disk of one folder.
+/// Controls the disk behaviour for one directory.
 pub(crate) struct FaultyDisk {
     control: tempfile::TempDir,
 }
 
 impl FaultyDisk {
     pub(crate) fn new() -> Self {
-        let disk = Self { control: tempfile::tempdir().expect("make a folder for the control") };
+        let disk = Self { control: tempfile::tempdir().expect("create the control directory") };
         disk.becomes(Disk::Healthy);
         disk
     }
 
-    /// Changes it in one step, for calls that begin from now on.
+    /// Atomically sets the behaviour for subsequent calls.
     pub(crate) fn becomes(&self, disk: Disk) {
         let text = match disk {
             Disk::Healthy => "ok".to_owned(),
@@ -40,16 +40,16 @@ impl FaultyDisk {
             Disk::Full => "enospc".to_owned(),
         };
         let new = self.control.path().join("new");
-        fs::write(&new, text).expect("write the control");
-        fs::rename(new, self.file()).expect("put the control in its place");
+        fs::write(&new, text).expect("write the control file");
+        fs::rename(new, self.file()).expect("rename the control file");
     }
 
-    /// What the process must find in its environment.
+    /// Returns the environment variables that the process needs.
     pub(crate) fn env(&self, folder: &Path) -> [(&'static str, PathBuf); 3] {
         static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
         let library = LIBRARY.get_or_init(|| super::library::compiled("disk", SOURCE));
-        // As the kernel names it.
-        let folder = folder.canonicalize().expect("the folder is there");
+        // The library compares against the canonical path.
+        let folder = folder.canonicalize().expect("the directory exists");
         [("LD_PRELOAD", library.clone()), ("DISK_DIR", folder), ("DISK_CONTROL", self.file())]
     }
 

@@ -1,16 +1,16 @@
-//! Compiles the libraries that are preloaded into processes whose disk is to misbehave.
+//! Compiles the fault injection libraries that are preloaded into test processes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What they have in common.
+/// Header shared by the libraries.
 const HEADER: &str = include_str!("watched.h");
 
-/// The compiled library.
+/// Compiles a library and returns its path.
 pub(crate) fn compiled(name: &str, code: &str) -> PathBuf {
     let target = Path::new(env!("CARGO_TARGET_TMPDIR"));
-    let folder = tempfile::tempdir_in(target).expect("make a folder for the source");
+    let folder = tempfile::tempdir_in(target).expect("create a directory for the source");
     let source = folder.path().join(format!("{name}.c"));
     let made = source.with_extension("so");
     fs::write(folder.path().join("watched.h"), HEADER).expect("write the header");
@@ -20,7 +20,7 @@ pub(crate) fn compiled(name: &str, code: &str) -> PathBuf {
     let status = compiler.args(["-ldl", "-lpthread"]).status();
     assert!(status.expect("cc is installed").success(), "{name}.c compiles");
     let library = target.join(format!("{name}.so"));
-    // Another test may be using the one that is there.
-    fs::rename(made, &library).expect("name the library");
+    // Replace it atomically, because another test may be using the existing file.
+    fs::rename(made, &library).expect("rename the library");
     library
 }

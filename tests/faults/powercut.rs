@@ -1,8 +1,8 @@
-//! Power cuts: a process runs on a disk that forgets what was not synced.
+//! Simulated power cuts: runs a process on a disk that loses unsynced writes.
 //!
-//! `powercut.c` is preloaded into the process and keeps an image of what is durable; when the process
-//! was killed, its folder is put together again from that. It is the worst that the interface of the
-//! system permits, not what each disk does.
+//! `powercut.c` is preloaded into the process and maintains an image of the durable data. After the process is killed,
+//! its directory is rebuilt from that image. This models the worst case that the system interface permits, not what
+//! every disk does.
 
 use std::fs;
 use std::os::unix::fs::{FileExt as _, MetadataExt as _};
@@ -11,20 +11,20 @@ use std::sync::OnceLock;
 
 const SOURCE: &str = include_str!("powercut.c");
 
-/// What a disk remembers of one folder.
+/// The durable image of one directory.
 pub(crate) struct PowerCut {
     image: tempfile::TempDir,
 }
 
 impl PowerCut {
     pub(crate) fn new() -> Self {
-        Self { image: tempfile::tempdir().expect("make a folder for the image") }
+        Self { image: tempfile::tempdir().expect("create a directory for the image") }
     }
 
-    /// What the process must find in its environment.
+    /// Returns the environment variables that the process needs.
     pub(crate) fn env(&self, folder: &Path) -> [(&'static str, PathBuf); 3] {
-        // As the kernel names it.
-        let folder = folder.canonicalize().expect("the folder is there");
+        // The library compares against the canonical path.
+        let folder = folder.canonicalize().expect("the directory exists");
         [
             ("LD_PRELOAD", library().to_owned()),
             ("POWERCUT_DIR", folder),
@@ -32,40 +32,39 @@ impl PowerCut {
         ]
     }
 
-    /// Undoes what the dead process had not synced. Gives the number of names and files that are not
-    /// what they were.
+    /// Discards the dead process's unsynced writes. Returns the number of directory entries and files that changed.
     pub(crate) fn roll_back(&self, folder: &Path) -> usize {
         if !self.image.path().join("whole").exists() {
-            // It died before its first own step.
+            // The process died before the initial image was complete.
             self.forget();
             return 0;
         }
         self.finish_syncs();
-        let inode = fs::metadata(folder).expect("the folder is there").ino();
+        let inode = fs::metadata(folder).expect("the directory exists").ino();
         let rebuilt = self.image.path().join("rebuilt");
-        fs::create_dir(&rebuilt).expect("make a folder");
+        fs::create_dir(&rebuilt).expect("create a directory");
         self.rebuild(&rebuilt, inode);
         let undone = differences(folder, &rebuilt);
-        for item in fs::read_dir(folder).expect("list it").flatten() {
+        for item in fs::read_dir(folder).expect("list the directory").flatten() {
             let path = item.path();
             let removed =
                 if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
-            removed.expect("remove what was there");
+            removed.expect("remove the old entry");
         }
-        for item in fs::read_dir(&rebuilt).expect("list it").flatten() {
-            fs::rename(item.path(), folder.join(item.file_name())).expect("put it in its place");
+        for item in fs::read_dir(&rebuilt).expect("list the directory").flatten() {
+            fs::rename(item.path(), folder.join(item.file_name())).expect("move the rebuilt entry");
         }
         self.forget();
         undone
     }
 
     fn forget(&self) {
-        for item in fs::read_dir(self.image.path()).expect("list it").flatten() {
-            fs::remove_dir_all(item.path()).expect("forget the image");
+        for item in fs::read_dir(self.image.path()).expect("list the directory").flatten() {
+            fs::remove_dir_all(item.path()).expect("clear the image");
         }
     }
 
-    /// A sync that was under way when the process died has happened, or has not.
+    /// Makes syncs atomic: one that was in progress when the process died is either completed or ignored.
     fn finish_syncs(&self) {
         for item in fs::read_dir(self.image.path().join("pending")).into_iter().flatten().flatten()
         {
@@ -74,7 +73,7 @@ impl PowerCut {
             let path = self.image.path().join("files").join(inode);
             let file = fs::File::options().write(true).create(true).truncate(false).open(path);
             let file = file.expect("open the image");
-            let pending = fs::read(item.path()).expect("read what is pending");
+            let pending = fs::read(item.path()).expect("read the pending sync");
             let mut rest = &pending[..];
             while let Some((head, behind)) = rest.split_first_chunk::<16>() {
                 let number = |at: usize| {
@@ -83,11 +82,11 @@ impl PowerCut {
                 let count = u64::try_from(number(8)).expect("a length");
                 rest = behind;
                 if let Ok(at) = u64::try_from(number(0)) {
-                    let bytes = &behind[..usize::try_from(count).expect("it is in memory")];
+                    let bytes = &behind[..usize::try_from(count).expect("the length fits in usize")];
                     file.write_all_at(bytes, at).expect("write the image");
                     rest = &behind[bytes.len()..];
                 } else {
-                    file.set_len(count).expect("cut the image");
+                    file.set_len(count).expect("truncate the image");
                 }
             }
         }
@@ -100,11 +99,11 @@ impl PowerCut {
             let mut part = || parts.next().expect("a line has three parts");
             let (inode, kind, name) = (part(), part(), part());
             if kind == "d" {
-                fs::create_dir(to.join(name)).expect("make a folder");
+                fs::create_dir(to.join(name)).expect("create a directory");
                 self.rebuild(&to.join(name), inode.parse().expect("an inode"));
             } else {
                 let bytes = fs::read(self.image.path().join("files").join(inode));
-                // Its name was synced, nothing in it ever was.
+                // The directory entry may have been synced without any of the file's data.
                 fs::write(to.join(name), bytes.unwrap_or_default()).expect("write a file");
             }
         }
@@ -126,7 +125,7 @@ fn differences(before: &Path, after: &Path) -> usize {
     in_common.sum::<usize>() + was.symmetric_difference(&is).count()
 }
 
-/// The compiled library.
+/// Returns the path of the compiled library.
 fn library() -> &'static Path {
     static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
     LIBRARY.get_or_init(|| super::library::compiled("powercut", SOURCE))

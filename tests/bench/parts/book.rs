@@ -1,4 +1,4 @@
-//! How long somebody waited for what, and what did not come at all.
+//! Records latencies, and counts losses and rejections.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-/// What is waited for.
+/// A kind of measured latency.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Wait {
-    /// From queueing as the second one until both were told of the match.
+    /// From the second player joining the queue until both are notified of the match.
     Match,
-    /// From any event of a client to its ack.
+    /// From a client's event to its ack.
     Ack,
-    /// From the last choice of a turn until its player, or his opponent on another node, saw the turn begin.
+    /// From a turn's last choice until its player, or the opponent on another node, sees the turn start.
     Event,
     EventElsewhere,
-    /// From the ack of that choice until the opponent saw the turn begin; nothing if that was before.
+    /// From the ack of that choice until the opponent sees the turn start. Zero if the event came first.
     EventAfterAck,
-    /// A login, a refresh, a list of sessions or a logout.
+    /// A login, token refresh, session listing or logout.
     Account,
 }
 
@@ -35,10 +35,10 @@ impl Wait {
     }
 }
 
-/// Times by what they are of.
+/// Latency samples by kind.
 pub(crate) type Times = BTreeMap<Wait, Vec<Duration>>;
 
-/// See the module's text.
+/// Shared recorder for a benchmark's measurements.
 #[derive(Debug, Default)]
 pub(crate) struct Book {
     times: Mutex<Times>,
@@ -48,15 +48,15 @@ pub(crate) struct Book {
     refusals: Mutex<BTreeMap<String, u64>>,
 }
 
-/// What was written into a book over some time.
+/// The measurements of one time window.
 #[derive(Debug, Default)]
 pub(crate) struct Chapter {
     pub(crate) times: Times,
     pub(crate) matches: u64,
     pub(crate) turns: u64,
-    /// What did not come: answers, matches, messages, connections.
+    /// Number of acks, matches, messages and connections that were lost.
     pub(crate) lost: u64,
-    /// Answers that were refusals, by what they said.
+    /// Number of rejections, by message.
     pub(crate) refusals: BTreeMap<String, u64>,
 }
 
@@ -81,7 +81,7 @@ impl Book {
         *self.refusals.lock().entry(why).or_default() += 1;
     }
 
-    /// All that was written since this was last asked.
+    /// Returns and resets everything recorded since the last call.
     pub(crate) fn take(&self) -> Chapter {
         let mut times = std::mem::take(&mut *self.times.lock());
         times.values_mut().for_each(|times| times.sort_unstable());
@@ -96,7 +96,7 @@ impl Book {
     }
 }
 
-/// The time that this share waited no longer than, milliseconds; the times are sorted.
+/// Returns the given quantile of sorted times, in milliseconds.
 pub(crate) fn quantile(times: &[Duration], share: f64) -> f64 {
     let at = (times.len().saturating_sub(1) as f64 * share).ceil() as usize;
     times.get(at).map_or(f64::NAN, |time| time.as_secs_f64() * 1_000.0)

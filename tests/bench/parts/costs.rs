@@ -1,4 +1,4 @@
-//! What a load costs Redis over some time, by Redis's own count and by the nodes', and how quick it was.
+//! Measures a load's Redis usage and latency over a period, from both Redis's statistics and the nodes' metrics.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,35 +12,35 @@ use crate::harness::cluster::Trio;
 use crate::harness::redis::Redis;
 use crate::harness::{Http, Server};
 
-/// How often nodes are asked how they are; their pages are not made more often.
+/// Interval for polling the nodes' health and metrics, which are not refreshed more often.
 const LOOK: Duration = Duration::from_millis(250);
-/// Commands that are not the nodes'.
+/// Commands that the nodes do not send.
 const NOT_COUNTED: [&str; 2] = ["info", "config|get"];
-/// Time to an answer of Redis, as nodes count it.
+/// Name of the nodes' Redis latency histogram.
 const ANSWERS: &str = "redis_operation_duration_seconds";
 
 /// Counts by name.
 pub(crate) type Counts = BTreeMap<String, f64>;
 
-/// See the module's text.
+/// Redis usage and latency over one measurement period.
 #[derive(Default)]
 pub(crate) struct Costs {
     pub(crate) seconds: f64,
     pub(crate) chapter: Chapter,
-    /// Commands by their names; those of scripts, too.
+    /// Command counts by name, including commands run by scripts.
     pub(crate) commands: Counts,
-    /// Round trips of all nodes, by what they were for.
+    /// Round trips of all nodes, by operation.
     pub(crate) trips: Counts,
-    /// How many of them took no longer, by operation and bound in seconds.
+    /// Cumulative histogram counts, by operation and upper bound in seconds.
     buckets: Counts,
-    /// Answers to `PING`.
+    /// `PING` latencies.
     pings: Vec<Duration>,
     lag_entries: Vec<Duration>,
     lag: Vec<Duration>,
 }
 
 impl Costs {
-    /// Looks on for so long; `read` gives what players saw meanwhile.
+    /// Measures for the given time. `read` returns the players' measurements for the same period.
     pub(crate) async fn over(
         redis: &Redis,
         trio: &Trio,
@@ -56,7 +56,7 @@ impl Costs {
             for (node, last) in trio.nodes.iter().zip(&mut told) {
                 let health = Http::get(node, "/health").send().await.json();
                 let ping = health["cluster"]["details"]["redis"]["responseTime"].as_f64();
-                // One `PING` a second is told until the next.
+                // A node pings once per second and reports the same value until the next ping.
                 if let Some(ping) = ping.filter(|ping| ping != last) {
                     *last = ping;
                     costs.pings.push(Duration::from_secs_f64(ping / 1_000.0));
@@ -78,7 +78,7 @@ impl Costs {
         costs
     }
 
-    /// Commands and round trips a second.
+    /// Formats the commands and round trips per second.
     pub(crate) fn rates(&self) -> String {
         let rates = |counts: &Counts| {
             let mut rates: Vec<_> =
@@ -92,11 +92,11 @@ impl Costs {
         format!("commands {}; round trips {}", rates(&self.commands), rates(&self.trips))
     }
 
-    /// How quick Redis was, and how far behind the mirror.
+    /// Prints the Redis latencies and the mirror's lag.
     pub(crate) fn print_times(&mut self) {
         print("PING, from a node", &mut self.pings, "ms");
-        print("mirror behind, entries", &mut self.lag_entries, "");
-        print("mirror behind, time", &mut self.lag, "ms");
+        print("mirror lag, entries", &mut self.lag_entries, "");
+        print("mirror lag, time", &mut self.lag, "ms");
         for (operation, count) in &self.trips {
             let within = |share: f64| {
                 let of = |(key, below): (&String, &f64)| {
@@ -116,7 +116,7 @@ impl Costs {
     }
 }
 
-/// A line of p50, p99 and the longest.
+/// Prints a line with the p50, p99 and maximum.
 pub(crate) fn print(what: &str, times: &mut [Duration], unit: &str) {
     times.sort_unstable();
     let at = |share| quantile(times, share);
@@ -132,7 +132,7 @@ fn less(mut after: Counts, before: &Counts) -> Counts {
     after
 }
 
-/// What Redis has done so far.
+/// Returns Redis's command counts so far.
 fn commands(redis: &Redis) -> Counts {
     let told: String = redis.ask(redis::cmd("INFO").arg("commandstats"));
     let of = |line: &str| {
@@ -148,7 +148,7 @@ async fn page(node: &Server) -> Page {
     Page::parse(&String::from_utf8_lossy(&answer.body))
 }
 
-/// Round trips by operation, and by operation and bound.
+/// Returns the round-trip counts by operation, and by operation and histogram bound.
 async fn answers(trio: &Trio) -> (Counts, Counts) {
     let (mut trips, mut buckets) = (Counts::new(), Counts::new());
     for page in join_all(trio.nodes.iter().map(page)).await {

@@ -1,4 +1,4 @@
-//! Two players on two nodes who fight each other in step, so that it is known from which moment each of them waits.
+//! A pair of players on two nodes that battle each other in lockstep, so that the start of each wait is known.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use crate::harness::team;
 
 const SUBMIT: &str = "submitPlayerSelection";
 
-/// How battles go.
+/// Pacing of the battles.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Manner {
-    /// Shortest and longest time for a turn's choices, milliseconds.
+    /// Minimum and maximum think time per turn, in milliseconds.
     pub(crate) think_ms: (u64, u64),
-    /// Turns after which one of them gives up.
+    /// Number of turns after which one player surrenders.
     pub(crate) turns_max: u32,
 }
 
-/// Where duos queue, one after the other: whoever queues meets whoever queued before.
+/// Lets pairs join the matchmaking queue one at a time, so that each player is matched with their partner.
 #[derive(Debug)]
 pub(crate) struct Queue {
-    /// When the next may.
+    /// Earliest time at which the next pair may join.
     next: Mutex<Instant>,
-    /// Between two of them.
+    /// Interval between pairs.
     every: Duration,
 }
 
@@ -40,14 +40,14 @@ impl Queue {
     }
 }
 
-/// See the module's text.
+/// Two players that battle each other.
 pub(crate) struct Duo {
     both: [Player; 2],
     book: Arc<Book>,
 }
 
 impl Duo {
-    /// Two players, given with their tokens, at these nodes.
+    /// Connects two players, given as ids and tokens, to the given nodes.
     pub(crate) async fn connect(
         nodes: [SocketAddr; 2],
         players: &[(String, Option<String>); 2],
@@ -61,7 +61,7 @@ impl Duo {
         Ok(Self { both: [a?, b?], book: book.clone() })
     }
 
-    /// One battle.
+    /// Plays one battle.
     pub(crate) async fn fight(
         &mut self,
         queue: &Queue,
@@ -92,7 +92,7 @@ impl Duo {
                 }
                 [Some(only), None] => self.choose(0, only).await?,
                 [None, Some(only)] => self.choose(1, only).await?,
-                // The turn's clock was quicker.
+                // The turn timer expired first.
                 [None, None] => {}
             }
             self.book.turned();
@@ -120,7 +120,7 @@ impl Duo {
         Ok(())
     }
 
-    /// What both are told next.
+    /// Waits until both players are prompted, and returns the prompt.
     async fn next(&mut self) -> Result<Next, Lost> {
         let [a, b] = &mut self.both;
         let (first, second) = tokio::join!(a.next(), b.next());
@@ -128,7 +128,7 @@ impl Duo {
         first
     }
 
-    /// What he may choose now, at random; skills if there are any.
+    /// Picks a random available choice for a player, preferring skills.
     async fn choice(&mut self, who: usize, rng: &mut StdRng) -> Result<Option<Value>, Lost> {
         let told = self.both[who].ask("getAvailableSelection", &[]).await?;
         let all = told.as_array().map(Vec::as_slice).unwrap_or_default();
@@ -140,7 +140,7 @@ impl Duo {
         Ok(found.and_then(|kind| kind.choose(rng)).map(|choice| (*choice).clone()))
     }
 
-    /// Makes a turn's last choice, and times what comes of it.
+    /// Submits a turn's last choice and measures the resulting latencies.
     async fn choose(&mut self, who: usize, choice: Value) -> Result<(), Lost> {
         let began = Instant::now();
         let ack = self.both[who].emit(SUBMIT, &[choice]).await?;

@@ -1,12 +1,12 @@
-//! What the benches about Redis share: players who time what they wait for, and the book that they write it into.
+//! Code shared by the Redis benchmarks: players that measure their latencies, and the recorder for the measurements.
 
-#[allow(dead_code, reason = "not every bench waits for all of it")]
+#[allow(dead_code, reason = "not every benchmark measures every latency")]
 pub(crate) mod book;
-#[allow(dead_code, reason = "not every bench counts")]
+#[allow(dead_code, reason = "not every benchmark measures Redis costs")]
 pub(crate) mod costs;
 pub(crate) mod duo;
 #[path = "../../it/metrics/exposition.rs"]
 #[allow(dead_code, reason = "shared with the tests")]
 mod exposition;
-#[allow(dead_code, reason = "not every bench looks at all that comes")]
+#[allow(dead_code, reason = "not every benchmark uses every event")]
 pub(crate) mod player;

@@ -1,5 +1,5 @@
-//! A player whose connection is read at once, whatever he does: what comes is noted with its moment, both heartbeats are
-//! answered, and a gap in the numbers of a battle's messages is noticed.
+//! A benchmark player whose connection is read by a background task. The task timestamps each event, responds to both
+//! kinds of heartbeat, and detects gaps in a battle's sequence numbers.
 
 use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -17,31 +17,31 @@ use super::book::{Book, Wait};
 use crate::harness::codec::{self, Frame};
 use crate::harness::raw::{Stream, try_dial};
 
-/// Whoever waits longer has waited in vain.
+/// Timeout after which an awaited event counts as lost.
 const PATIENCE: Duration = Duration::from_secs(30);
-/// What may wait to be looked at.
+/// Capacity of the queue of received events.
 const HEARD_MAX: usize = 4_096;
 
-/// What came, and when.
+/// An event received from the server.
 #[derive(Debug)]
 pub(crate) enum Heard {
     Ack(u64, Value),
     Matched,
-    /// A numbered message of a battle, by its type.
+    /// A numbered battle message, with its type.
     Event(String),
     RoomClosed,
     /// Any other event.
     Told(String, Value),
 }
 
-/// What a message that matters wants.
+/// What a battle message prompts the players to do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
-    /// Choices of both.
+    /// Both players must choose.
     Turn,
-    /// Another pet, of one or both: who may choose now says it.
+    /// One or both players must switch pets. The available choices show which.
     Switch,
-    /// Nothing any more.
+    /// The battle has ended.
     End,
 }
 
@@ -57,24 +57,24 @@ impl Next {
     }
 }
 
-/// Something is lost; the book knows.
+/// Error for a lost connection or event. The loss has already been recorded.
 #[derive(Debug)]
 pub(crate) struct Lost;
 
-/// See the module's text.
+/// A connected benchmark player.
 pub(crate) struct Player {
     pub(crate) id: String,
     out: mpsc::Sender<String>,
     heard: mpsc::Receiver<(Instant, Heard)>,
     next_ack: u64,
-    /// What his battle wants and was not asked for yet.
+    /// Prompts that have been received but not yet consumed.
     wanted: VecDeque<Next>,
     book: Arc<Book>,
     task: JoinHandle<()>,
 }
 
 impl Player {
-    /// Connects with a session of its own.
+    /// Connects with a session unique to the player.
     pub(crate) async fn connect(
         node: SocketAddr,
         id: &str,
@@ -92,7 +92,7 @@ impl Player {
                 match message.to_text().map(codec::decode) {
                     Ok(Ok(Frame::Connected(_))) => return true,
                     Ok(Ok(Frame::Refused(_))) => return false,
-                    // The first comes at once.
+                    // The first ping arrives immediately.
                     Ok(Ok(Frame::Ping)) => drop(stream.send(Message::text(codec::PONG)).await),
                     _ => {}
                 }
@@ -116,7 +116,7 @@ impl Player {
         })
     }
 
-    /// What is wanted next in his battle.
+    /// Waits for the next prompt in the player's battle.
     pub(crate) async fn next(&mut self) -> Result<Next, Lost> {
         loop {
             if let Some(next) = self.wanted.pop_front() {
@@ -126,7 +126,7 @@ impl Player {
         }
     }
 
-    /// Emits an event; gives the number of its ack.
+    /// Emits an event and returns its ack id.
     pub(crate) async fn emit(&mut self, name: &str, args: &[Value]) -> Result<u64, Lost> {
         let id = self.next_ack;
         self.next_ack += 1;
@@ -134,7 +134,7 @@ impl Player {
         sent.map(|()| id).map_err(|_| lost(&self.book))
     }
 
-    /// Emits an event and waits for its success; gives its data.
+    /// Emits an event, waits for its ack and returns the ack's data.
     pub(crate) async fn ask(&mut self, name: &str, args: &[Value]) -> Result<Value, Lost> {
         let began = Instant::now();
         let id = self.emit(name, args).await?;
@@ -151,7 +151,7 @@ impl Player {
         Ok(answer["data"].take())
     }
 
-    /// Notes an answer.
+    /// Records an ack's latency, and a rejection if it is one.
     pub(crate) fn acked(&self, name: &str, began: Instant, at: Instant, answer: &Value) {
         self.book.waited(Wait::Ack, at.saturating_duration_since(began));
         if answer["status"] != "SUCCESS" {
@@ -159,7 +159,7 @@ impl Player {
         }
     }
 
-    /// Waits until this has come, and leaves out what came before; gives when.
+    /// Waits for an event that matches the predicate, skipping earlier ones. Returns its arrival time.
     pub(crate) async fn until(
         &mut self,
         mut wanted: impl FnMut(Instant, &mut Heard) -> bool,
@@ -191,7 +191,7 @@ fn lost(book: &Book) -> Lost {
     Lost
 }
 
-/// Reads and writes until the connection is gone, or nobody listens any more.
+/// Runs the connection until it closes or the player is dropped.
 async fn live(
     mut stream: Stream,
     mut outgoing: mpsc::Receiver<String>,
@@ -232,7 +232,7 @@ async fn live(
                 "battleEvent" => {
                     let message = args.pop().unwrap_or_default();
                     let Some(number) = message["sequenceId"].as_i64() else { continue };
-                    // A new battle begins with nothing.
+                    // A new battle starts at sequence number 0.
                     if number != 0 && number != sequence + 1 {
                         book.lost();
                     }
@@ -245,7 +245,7 @@ async fn live(
             Ok(_) => continue,
             Err(_) => return,
         };
-        // Whoever does not listen any more has his own reason.
+        // The player has been dropped.
         if found.send((at, heard)).await.is_err() {
             return;
         }
