@@ -1,7 +1,7 @@
-//! What follows from a proposal and somebody outside must be told. Every node computes the same
-//! effects and delivers those addressed to the sockets it happens to hold.
+//! Effects: the consequences of a proposal that must be handled outside the state machine. Every node computes the same
+//! effects and delivers those that concern its own sockets.
 //!
-//! Effects are never stored or sent: they may change with the code.
+//! Effects are never persisted or sent to other nodes, so they may change between versions.
 
 use std::fmt;
 use std::sync::Arc;
@@ -11,185 +11,185 @@ use crate::input::{BattleSetup, Digest, NumberedInput, Outcome};
 use crate::parties::PartyChanged;
 use crate::reports::ReportMessages;
 
-/// One thing to be told, in the order in which it happened.
+/// One consequence of a proposal. Effects are emitted in the order in which they happen.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// A session is connected by this socket now; a former socket of it gets nothing any more.
+    /// A socket has become a session's current one. The previous socket receives no more pushes.
     SessionOpened {
-        /// Who.
+        /// The session.
         session: SessionKey,
-        /// Through which connection.
+        /// The session's current socket.
         socket: SocketId,
-        /// Where.
+        /// The node that holds the socket.
         node: NodeId,
     },
-    /// A session is no longer connected.
+    /// A session has disconnected.
     SessionClosed {
-        /// Who.
+        /// The session.
         session: SessionKey,
-        /// The connection it had.
+        /// The socket that it had.
         socket: SocketId,
-        /// Where it was.
+        /// The node that held the socket.
         node: NodeId,
     },
-    /// A session has a place in the queue.
+    /// A session has joined the queue.
     TicketAdded {
-        /// Who.
+        /// The session.
         session: SessionKey,
     },
-    /// A ticket is gone without a match.
+    /// A ticket was removed without a match.
     TicketRemoved {
-        /// Whose.
+        /// The ticket's session.
         session: SessionKey,
     },
-    /// A held ticket was checked for the active pack.
+    /// A held ticket was revalidated against the active pack.
     TicketRechecked {
-        /// Whose.
+        /// The ticket's session.
         session: SessionKey,
-        /// Why it was removed, for the player; `None`: it stays, perhaps in another line.
+        /// The reason why the ticket was removed, for the player. `None` if it stays, possibly in another queue.
         refusal: Option<Arc<str>>,
     },
-    /// A room exists.
+    /// A room was created.
     RoomOpened {
-        /// Which.
+        /// The room.
         room: RoomId,
-        /// What its battle starts from.
+        /// The battle's initial setup.
         setup: Arc<BattleSetup>,
-        /// The node that proposes its ticks and its end first.
+        /// The coordinator: the node with primary responsibility for proposing the battle's ticks and its end.
         home: NodeId,
     },
-    /// A paired session must be told (`matchSuccess`); A first.
+    /// A session was matched and must be sent `matchSuccess`. Seat A's effect comes first.
     MatchFound {
-        /// Whom to tell.
+        /// The session to notify.
         session: SessionKey,
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// Its side.
+        /// The session's seat.
         seat: Seat,
-        /// The other player.
+        /// The opponent.
         opponent: PlayerId,
-        /// The other player's display name.
+        /// The opponent's display name.
         opponent_name: Arc<str>,
     },
-    /// A seat was taken over by another session of its player.
+    /// Another session of the same player has taken a seat.
     SeatBound {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// Which side.
+        /// The seat.
         seat: Seat,
-        /// Who sits there now.
+        /// The session that now has the seat.
         session: SessionKey,
     },
-    /// A seat's session lost its connection; it may come back until the grace is over.
+    /// A seat's session has disconnected. It may reconnect until the grace period ends.
     SeatLost {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// Which side.
+        /// The seat.
         seat: Seat,
-        /// Who is away.
+        /// The player who disconnected.
         player: PlayerId,
-        /// Who sits on the other side and is told.
+        /// The opponent's session, which must be notified.
         opponent: SessionKey,
-        /// Time to come back, milliseconds.
+        /// The grace period, in milliseconds.
         grace_ms: u64,
     },
-    /// A seat's session is connected again.
+    /// A seat's session has reconnected.
     SeatBack {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// Which side.
+        /// The seat.
         seat: Seat,
-        /// Who is back.
+        /// The player who reconnected.
         player: PlayerId,
-        /// Who sits on the other side and is told.
+        /// The opponent's session, which must be notified.
         opponent: SessionKey,
     },
-    /// A battle got an input.
+    /// An input was appended to a battle.
     InputAppended {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// What.
+        /// The input and its number.
         input: NumberedInput,
     },
-    /// A replica says what it makes of a battle up to this input; who makes something else of it differs.
+    /// A replica has reported its digest of a battle up to an input. A replica with a different digest has diverged.
     DigestStated {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// Whose replica.
+        /// The node of the reporting replica.
         by: NodeId,
         /// Number of the input.
         number: u32,
-        /// Of all events up to it.
+        /// Digest of all events up to that input.
         digest: Digest,
-        /// Whether the replica was rebuilt because it differed.
+        /// Whether the replica was rebuilt because it had diverged.
         rebuilt: bool,
     },
-    /// A battle's end is recorded; its players are free. `roomClosed` follows from this.
+    /// A battle has ended, and its players are free again. This causes `roomClosed`.
     BattleEnded {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// `None`: aborted.
+        /// The outcome, or `None` if the battle was aborted.
         outcome: Option<Outcome>,
-        /// The recorded digest of its events, `None` if aborted.
+        /// The recorded digest of the battle's events, or `None` if it was aborted.
         digest: Option<Digest>,
         /// The sessions in the room, A then B.
         sessions: [SessionKey; 2],
-        /// The party that fought it, as it is from now on: told before the closing of the room.
+        /// The resulting change to the battle's private room, if any. It is delivered before `roomClosed`.
         party: Option<PartyChanged>,
     },
-    /// Something has happened in a party.
+    /// A private room has changed.
     PartyChanged(PartyChanged),
-    /// A battle's report got its end.
+    /// A battle's report was closed.
     ReportClosed {
-        /// Whose room's.
+        /// The battle's room.
         room: RoomId,
-        /// The node that renders its messages first.
+        /// The node with primary responsibility for rendering the report's messages.
         home: NodeId,
-        /// `Pending`, unless there will be none.
+        /// `Pending`, unless the report will have no messages.
         messages: ReportMessages,
     },
-    /// The room's home is another node now.
+    /// A room's coordinator has changed.
     HomeMoved {
-        /// Which room.
+        /// The room.
         room: RoomId,
-        /// Where to.
+        /// The new coordinator.
         home: NodeId,
     },
-    /// An ended room can't be asked for any more.
+    /// An ended room was removed and can no longer be queried.
     RoomRemoved {
-        /// Which.
+        /// The room.
         room: RoomId,
     },
-    /// A process of a node was counted out; if it is you and you live, start a new incarnation.
+    /// A node's process was marked dead. If that process is still running, it must start a new incarnation.
     NodeCountedOut {
-        /// Which node.
+        /// The node.
         node: NodeId,
-        /// Which of its processes.
+        /// The incarnation that was marked dead.
         incarnation: crate::ids::Incarnation,
     },
-    /// A session was ended by somebody else than its client, who must not come back by himself.
+    /// A session was ended by force. Its client must not reconnect automatically.
     SessionEnded {
-        /// Whose.
+        /// The session.
         session: SessionKey,
-        /// The connection it had.
+        /// The socket that it had.
         socket: SocketId,
     },
-    /// This token and all others of its family are accepted no longer: whoever is connected by one goes.
+    /// A token and all others of its family were revoked. Sockets that authenticated with them must be disconnected.
     TokensRevoked {
-        /// The one that was presented.
+        /// The token that was presented.
         token: TokenId,
-        /// Whose, if that is known.
+        /// The token's owner, if known.
         player: Option<PlayerId>,
     },
-    /// A player who is kept outside has just proved to be himself, and may be registered since: what a
-    /// node has kept in mind of him is old.
+    /// A player stored in the external database has just verified their identity and may now be registered. Cached data
+    /// about the player is stale.
     PlayerProved {
-        /// Who.
+        /// The player.
         player: PlayerId,
     },
-    /// Nothing is known of a player any more.
+    /// A player's data was erased.
     PlayerErased {
-        /// Who it was.
+        /// The player.
         player: PlayerId,
     },
 }

@@ -1,4 +1,4 @@
-//! What the log holds, and its bytes.
+//! Raft log entries and their encoding.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,48 +9,48 @@ use crate::ids::RequestId;
 use crate::limits::ENTRY_BYTES_MAX;
 use crate::state::dedup::{Floor, ScopedKey};
 
-/// Names the format of entries: bincode 2, standard configuration.
+/// Format tag of entries: bincode 2 with the standard configuration.
 const ENTRY_FORMAT: u8 = 1;
 
-/// One log entry: proposals in the order in which they are applied.
+/// A Raft log entry: a batch of proposals, applied in order.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// Which answers may be forgotten, by node.
+    /// Per-node watermarks below which stored replies may be discarded.
     pub floors: Vec<Floor>,
-    /// At most [`crate::limits::ENTRY_PROPOSALS_MAX`].
+    /// The proposals, at most [`crate::limits::ENTRY_PROPOSALS_MAX`].
     pub proposals: Vec<Proposal>,
 }
 
-/// An intent with everything the machine may not draw by itself, stamped by the leader.
+/// A command together with its non-deterministic inputs, such as time and randomness, which the leader fills in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Makes a retry harmless.
+    /// The request id, which makes retries idempotent.
     pub request: RequestId,
-    /// A client's own id for the same purpose, valid through any node.
+    /// A request id chosen by the client, which makes retries through any node idempotent.
     pub client_key: Option<ScopedKey>,
-    /// Log time. An older one than the machine has seen counts as the newest seen.
+    /// Log time. A value older than the latest one applied is raised to that one.
     pub at: LogTime,
     /// Wall time, for display and storage only.
     pub wall: WallTime,
-    /// The only randomness there is.
+    /// The state machine's only source of randomness.
     pub seed: [u8; 16],
-    /// What is asked.
+    /// The command to apply.
     pub command: Command,
 }
 
-/// The bytes of an entry; refused if they are more than [`ENTRY_BYTES_MAX`].
+/// Encodes an entry. Fails if the result is larger than [`ENTRY_BYTES_MAX`].
 pub fn encode_entry(entry: &Entry) -> Result<Vec<u8>, CodecError> {
     let bytes = codec::encode(ENTRY_FORMAT, entry);
     codec::check_len(bytes.len(), ENTRY_BYTES_MAX)?;
     Ok(bytes)
 }
 
-/// The entry in these bytes, whoever wrote them.
+/// Decodes an entry from untrusted bytes.
 pub fn decode_entry(bytes: &[u8]) -> Result<Entry, CodecError> {
     codec::decode_entry(ENTRY_FORMAT, bytes)
 }
 
-/// How many bytes a proposal takes in an entry: for filling an entry up to its bound.
+/// Returns the encoded size of a proposal, for filling an entry up to its size limit.
 pub fn encoded_len(proposal: &Proposal) -> usize {
     codec::encoded_len(proposal)
 }

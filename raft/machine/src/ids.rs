@@ -1,6 +1,6 @@
-//! Names of things, each a type of its own so that a room can't be passed where a player is wanted.
+//! Identifier types. Each kind of id has its own type, so a room id cannot be passed as a player id.
 //!
-//! Everything here is parsed at the edge and can't be wrong inside: an id that exists is well formed.
+//! Ids are validated when they are parsed, so every value is well formed.
 
 use std::fmt;
 use std::str::FromStr;
@@ -13,22 +13,22 @@ use crate::limits::{
     EMAIL_LEN_MAX, KEY_LEN_MAX, RULE_SET_ID_LEN_MAX, SESSION_ID_LEN_MAX, SOCKET_ID_LEN_MAX,
 };
 
-/// How many characters a [`NanoId`] has, on the wire and in every store.
+/// Length of a [`NanoId`] in characters, on the wire and in storage.
 pub(crate) const NANO_ID_LEN: usize = 21;
 
 const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-";
 
-/// Why a text is no id.
+/// Error returned when a string is not a valid id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("not a valid id")]
 pub struct BadId;
 
-/// 21 characters of `A-Z a-z 0-9 _ -`: the form of player, pet, room, token and animation ids (contract 0.2).
+/// An id of 21 characters from `A-Z a-z 0-9 _ -`, used for players, pets, rooms, tokens and animations (contract 0.2).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NanoId([u8; NANO_ID_LEN]);
 
 impl NanoId {
-    /// Makes an id out of random or hashed bytes: six bits of each of the first 21 count.
+    /// Creates an id from random or hashed bytes. It uses the low six bits of each of the first 21 bytes.
     pub fn from_entropy(bytes: &[u8; 32]) -> Self {
         let mut id = [0; NANO_ID_LEN];
         for (slot, byte) in id.iter_mut().zip(bytes) {
@@ -37,9 +37,9 @@ impl NanoId {
         Self(id)
     }
 
-    /// The id as it stands on the wire.
+    /// Returns the id in its wire form.
     pub fn as_str(&self) -> &str {
-        std::str::from_utf8(&self.0).expect("only ASCII is ever stored")
+        std::str::from_utf8(&self.0).expect("ids contain only ASCII")
     }
 }
 
@@ -89,7 +89,7 @@ macro_rules! nano_newtype {
         pub struct $name(pub NanoId);
 
         impl $name {
-            /// The id as it stands on the wire.
+            /// Returns the id in its wire form.
             pub fn as_str(&self) -> &str {
                 self.0.as_str()
             }
@@ -112,12 +112,12 @@ macro_rules! nano_newtype {
 }
 
 nano_newtype!(
-    /// One player account, guest or registered.
+    /// Id of a player account, guest or registered.
     PlayerId
 );
 
 impl PlayerId {
-    /// Who stands in a report in the place of a player who was forgotten. No account has such an id.
+    /// Returns the placeholder id that replaces an erased player in reports. No account has this id.
     pub fn erased(seat: Seat) -> Self {
         let id = match seat {
             Seat::A => *b"deleted_player______A",
@@ -126,27 +126,27 @@ impl PlayerId {
         Self(NanoId(id))
     }
 
-    /// Whether it stands for players who were forgotten.
+    /// Returns whether this is a placeholder for an erased player.
     pub fn is_erased(self) -> bool {
         Seat::BOTH.into_iter().any(|seat| self == Self::erased(seat))
     }
 }
 
 nano_newtype!(
-    /// The `jti` of a token. Its first 14 characters name the token's family, which all tokens of one
-    /// login share; the rest tells the family's tokens apart.
+    /// A token's `jti`. The first 14 characters identify its family, which all tokens of one login share. The rest
+    /// distinguishes the tokens within the family.
     TokenId
 );
 
 impl TokenId {
-    /// The family that this id names.
+    /// Returns the token's family.
     pub fn family(&self) -> FamilyId {
         let mut family = [0; FAMILY_ID_LEN];
         family.copy_from_slice(&self.0.0[..FAMILY_ID_LEN]);
         FamilyId(family)
     }
 
-    /// The token of this family with the end of that id.
+    /// Creates a token id in `family`, taking the remaining characters from `end`.
     pub(crate) fn in_family(family: FamilyId, end: NanoId) -> Self {
         let mut id = end;
         id.0[..FAMILY_ID_LEN].copy_from_slice(&family.0);
@@ -155,7 +155,7 @@ impl TokenId {
 }
 
 nano_newtype!(
-    /// One battle room; derived from log position and seed, so it is unique for ever.
+    /// Id of a battle room. It is derived from the log position and the seed, so it is never reused.
     RoomId
 );
 
@@ -167,7 +167,7 @@ macro_rules! text_newtype {
         pub struct $name(Arc<str>);
 
         impl $name {
-            /// The text as it stands on the wire.
+            /// Returns the id in its wire form.
             pub fn as_str(&self) -> &str {
                 &self.0
             }
@@ -201,11 +201,12 @@ macro_rules! text_newtype {
 }
 
 text_newtype!(
-    /// One login context of a player: chosen by the client (kept over a page reload) or made up by the gateway.
+    /// Id of one login context of a player. It is chosen by the client, which keeps it across page reloads, or
+    /// generated by the gateway.
     SessionId, SESSION_ID_LEN_MAX, |c| !c.is_control()
 );
 text_newtype!(
-    /// One Socket.IO connection; a session may go through many.
+    /// Id of a Socket.IO connection. A session may use many over time.
     SocketId, SOCKET_ID_LEN_MAX, |c| !c.is_control()
 );
 text_newtype!(
@@ -214,28 +215,28 @@ text_newtype!(
 );
 
 text_newtype!(
-    /// An e-mail address. Whether it is well formed is checked where it comes in; two are the same if
-    /// their texts are (contract 9).
+    /// An email address. Its format is validated at the API boundary. Addresses are compared as exact strings (contract
+    /// 9).
     Email, EMAIL_LEN_MAX, |c| c.is_ascii_graphic()
 );
 
 text_newtype!(
-    /// What players type to come into a party: six capitals and digits.
+    /// The code that players type to join a private room: six upper-case letters and digits.
     PartyCode, PARTY_CODE_LEN, |c| c.is_ascii_uppercase() || c.is_ascii_digit()
 );
 
 text_newtype!(
-    /// A rule set: names its queue and its ratings.
+    /// Id of a rule set, which also identifies its queue and its ratings.
     RuleSetId, RULE_SET_ID_LEN_MAX, |c| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.')
 );
 
 const PARTY_CODE_LEN: usize = 6;
 
-/// Letters and digits that nobody mistakes for another one.
+/// Letters and digits that are not easily confused with each other.
 const CLEAR_LETTERS: &[u8; 30] = b"23456789ABCDEFGHJKMNPQRSTVWXYZ";
 
 impl PartyCode {
-    /// Makes a code out of random or hashed bytes.
+    /// Creates a code from random or hashed bytes.
     pub(crate) fn from_entropy(bytes: &[u8; 32]) -> Self {
         let letter = |pair: &[u8]| {
             let number = u16::from_be_bytes([pair[0], pair[1]]);
@@ -245,10 +246,10 @@ impl PartyCode {
     }
 }
 
-/// How many characters of a [`TokenId`] name its family.
+/// Number of leading characters of a [`TokenId`] that identify its family.
 const FAMILY_ID_LEN: usize = 14;
 
-/// All tokens that follow from one login: they are revoked together.
+/// Id of a token family: all tokens derived from one login. They are revoked together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(transparent)]
 pub struct FamilyId([u8; FAMILY_ID_LEN]);
@@ -262,21 +263,21 @@ impl<'de> Deserialize<'de> for FamilyId {
 
 impl fmt::Display for FamilyId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(std::str::from_utf8(&self.0).expect("only ASCII is ever stored"))
+        f.write_str(std::str::from_utf8(&self.0).expect("ids contain only ASCII"))
     }
 }
 
-/// What tickets, seats and connections belong to: a login context of a player.
+/// Identifies a session: one login context of a player. Tickets, seats and sockets belong to a session.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct SessionKey {
-    /// Whose.
+    /// The player.
     pub player: PlayerId,
-    /// Which of this player's.
+    /// The session's id, unique per player.
     pub session: SessionId,
 }
 
 impl SessionKey {
-    /// Before all keys of this player.
+    /// Returns a key that sorts before all session keys of the player.
     pub(crate) fn before_all_of(player: PlayerId) -> Self {
         Self { player, session: SessionId("".into()) }
     }
@@ -288,7 +289,7 @@ impl fmt::Display for SessionKey {
     }
 }
 
-/// One server process's place in the cluster; belongs to one data folder for ever.
+/// Id of a node in the cluster. It is permanently tied to one data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct NodeId(pub u64);
@@ -299,19 +300,19 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Which start of a node's process; grows by one at each start, kept durably by the node itself.
+/// Counts the starts of a node's process. The node increments and persists it at each start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Incarnation(pub u64);
 
-/// Names one intent of one process, so that a retry is applied once.
+/// Identifies one request of one process, so that it is applied only once even if it is retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId {
-    /// The node whose gateway made it.
+    /// The node whose gateway created the request.
     pub node: NodeId,
-    /// That node's process start.
+    /// That node's incarnation.
     pub incarnation: Incarnation,
-    /// Counts from 1 within the incarnation.
+    /// Sequence number within the incarnation, starting at 1.
     pub sequence: u64,
 }
 
@@ -321,20 +322,20 @@ impl fmt::Display for RequestId {
     }
 }
 
-/// Which side of a battle: A is the older ticket.
+/// One of the two sides of a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Seat {
-    /// The older ticket.
+    /// The player with the older ticket.
     A,
-    /// The younger ticket.
+    /// The player with the newer ticket.
     B,
 }
 
 impl Seat {
-    /// Both, in the order in which everything about them happens.
+    /// Both seats, in the order in which they are always processed.
     pub const BOTH: [Self; 2] = [Self::A, Self::B];
 
-    /// The other side.
+    /// Returns the other seat.
     pub fn opponent(self) -> Self {
         match self {
             Self::A => Self::B,
@@ -342,7 +343,7 @@ impl Seat {
         }
     }
 
-    /// Its place in an array of two.
+    /// Returns the seat's index in a two-element array.
     pub fn index(self) -> usize {
         match self {
             Self::A => 0,

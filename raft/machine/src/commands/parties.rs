@@ -1,4 +1,4 @@
-//! Parties: they are made, joined, changed and started. What follows from that stands in
+//! Commands that create, join, change and start private rooms. The state that they act on is in
 //! [`crate::state::parties`].
 
 use std::fmt;
@@ -22,12 +22,12 @@ use crate::state::parties::Change;
 use crate::state::rooms::Side;
 use crate::state::{Machine, Turn};
 
-/// Make a party, with this session as its host.
+/// Creates a private room with this session as its host.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenParty {
-    /// Who.
+    /// The host's session.
     pub session: SessionKey,
-    /// How it plays.
+    /// The room's configuration.
     pub config: PartyConfig,
 }
 
@@ -56,20 +56,20 @@ fn check_config(config: &PartyConfig) -> Result<(), Rejection> {
     if fits { Ok(()) } else { Err(Rejection::InputInvalid) }
 }
 
-/// Come into a party.
+/// Joins a private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinParty {
-    /// Who.
+    /// The joining session.
     pub session: SessionKey,
-    /// Which.
+    /// The room's code.
     pub code: PartyCode,
-    /// The password as given, hashed as the party's own is.
+    /// The submitted password, hashed in the same way as the room's.
     pub password: Option<CodeHash>,
-    /// Which packs the client has, as JSON text.
+    /// The client's pack lock, as JSON text.
     pub packs: Option<Arc<str>>,
-    /// Which files it has, as JSON text.
+    /// The client's asset lock, as JSON text.
     pub assets: Option<Arc<str>>,
-    /// Whether to watch and not to play.
+    /// Whether to join as a spectator instead of as a player.
     pub watches: bool,
 }
 
@@ -91,7 +91,7 @@ impl Rule for JoinParty {
 }
 
 impl JoinParty {
-    /// In the order in which clients are told.
+    /// Checks whether the session may join. The order of the checks determines which error clients get.
     fn check(&self, party: &Party) -> Result<(), PartyRefusal> {
         let Party { config, .. } = party;
         let lacks =
@@ -119,56 +119,56 @@ impl fmt::Display for JoinParty {
     }
 }
 
-/// Something that a member does in his party.
+/// Applies a member's action to their private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChangeParty {
-    /// Who.
+    /// The member's session.
     pub session: SessionKey,
-    /// What.
+    /// The action.
     pub change: PartyChange,
 }
 
-/// What a member may do. Append-only: variants and their fields never change.
+/// An action of a private room member. Append-only: existing variants and their fields never change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PartyChange {
-    /// Go.
+    /// Leaves the room.
     Leave,
-    /// Be ready with this team, which was checked by this rule set; without one, not to be ready any more.
+    /// Marks the player as ready with a team, or as not ready if there is no team.
     GetReady {
-        /// Normalized, as JSON text.
+        /// The normalised team, as JSON text.
         team: Option<Arc<str>>,
-        /// By which rules it was checked.
+        /// The rule set that the team was validated against.
         rule_set: RuleSetId,
     },
-    /// Watch from now on.
+    /// Switches from player to spectator.
     Watch,
-    /// Play from now on, with this team.
+    /// Switches from spectator to player, with a team.
     Play {
-        /// Normalized, as JSON text.
+        /// The normalised team, as JSON text.
         team: Arc<str>,
     },
-    /// Play otherwise.
+    /// Replaces the room's configuration.
     Configure {
-        /// All of it.
+        /// The complete new configuration.
         config: PartyConfig,
-        /// Whether the others have to get ready anew.
+        /// Whether the players must get ready again.
         anew: bool,
     },
-    /// Let somebody else decide.
+    /// Makes another member the host.
     HandOver {
-        /// Who.
+        /// The new host.
         to: PlayerId,
     },
-    /// Send somebody away.
+    /// Removes a member from the room.
     Kick {
-        /// Whom.
+        /// The member to remove.
         player: PlayerId,
     },
-    /// Take the place that a lost session of the same player had.
+    /// Takes the place of a disconnected session of the same player.
     Return,
-    /// Play by another rule set; the others get ready anew.
+    /// Changes the rule set. The players must get ready again.
     SetRules {
-        /// Which.
+        /// The new rule set.
         rule_set: RuleSetId,
     },
 }
@@ -218,7 +218,8 @@ impl ChangeParty {
         let news = match &self.change {
             PartyChange::GetReady { team, rule_set } => {
                 let at = place(&party.players).ok_or(PartyRefusal::NotPlaying)?;
-                // A page takes it back by itself when it is left, and so at the start of each battle.
+                // Ignore instead of rejecting: clients cancel their ready state whenever they leave the room's page,
+                // and so at the start of every battle.
                 if player == party.host || !party.is_waiting() {
                     return Ok(Change::Nothing);
                 }
@@ -277,7 +278,7 @@ impl ChangeParty {
                 party.host = *to;
                 PartyNews::HandedOver { from: player, to: *to, is_inherited: false }
             }
-            // Done before, or there already.
+            // Already handled in `apply`, or the session is already a member.
             PartyChange::Leave | PartyChange::Kick { .. } | PartyChange::Return => {
                 return Ok(Change::Nothing);
             }
@@ -311,16 +312,16 @@ impl fmt::Display for ChangeParty {
     }
 }
 
-/// Let a party's battle begin.
+/// Starts a private room's battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartParty {
-    /// The host.
+    /// The host's session.
     pub session: SessionKey,
-    /// What he fights with, if he plays: normalized, as JSON text.
+    /// The host's normalised team as JSON text, if the host plays.
     pub team: Option<Arc<str>>,
-    /// By which rules all teams were checked.
+    /// The rule set that all teams were validated against.
     pub rule_set: RuleSetId,
-    /// The clocks of that rule set.
+    /// The time limits of that rule set.
     pub clocks: Clocks,
 }
 
@@ -335,7 +336,8 @@ impl Rule for StartParty {
 }
 
 impl StartParty {
-    /// `checked` gives the team that a member fights with for the one that the party has; `None` if that was not checked.
+    /// Starts the battle. `checked` maps a member's stored team to the team to use in the battle, or to `None` if that
+    /// team was not validated.
     pub(super) fn start(
         &self,
         machine: &mut Machine,

@@ -1,7 +1,7 @@
-//! Players and their addresses. Accounts live in the records, outside the machine's own memory.
+//! Commands for player accounts and their email addresses. Accounts are stored in the records, not in the state
+//! machine's memory.
 //!
-//! Addresses are proved by codes (`codes.rs`), and are nobody's business who reads a transcript: `Display`
-//! leaves them out.
+//! Email addresses are verified with codes (`codes.rs`). They are personal data, so `Display` omits them.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,12 +18,12 @@ use crate::state::codes::Purpose;
 use crate::state::tokens::Lifetimes;
 use crate::state::{Machine, Turn};
 
-/// A new guest account under an id drawn by the gateway.
+/// Creates a guest account with an id that the gateway generated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreatePlayer {
-    /// Its id for ever.
+    /// The account's permanent id.
     pub player: PlayerId,
-    /// 1 to 50 characters.
+    /// The display name, 1 to 50 characters.
     pub name: Arc<str>,
 }
 
@@ -60,12 +60,12 @@ impl fmt::Display for CreatePlayer {
     }
 }
 
-/// A new display name for an account.
+/// Changes an account's display name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RenamePlayer {
-    /// Whose.
+    /// The account to rename.
     pub player: PlayerId,
-    /// 1 to 50 characters.
+    /// The new name, 1 to 50 characters.
     pub name: Arc<str>,
 }
 
@@ -91,24 +91,24 @@ impl fmt::Display for RenamePlayer {
 }
 
 fn check_name(name: &str) -> Result<(), Rejection> {
-    // Bytes first: a name of megabytes is not worth counting.
+    // Check the byte length first, to avoid counting the characters of a huge name.
     let bounded = name.len() <= 4 * NAME_CHARS_MAX && name.chars().count() <= NAME_CHARS_MAX;
     if bounded && !name.is_empty() { Ok(()) } else { Err(Rejection::NameInvalid) }
 }
 
-/// Attach an address to a player, who is registered from then on. Uses the code up.
+/// Binds an email address to a player, which makes the player registered. Consumes the verification code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BindEmail {
-    /// Whose it becomes.
+    /// The player to bind the address to.
     pub player: PlayerId,
-    /// Whether the player has shown a token: needed of one who is registered. Whoever asks may not know
-    /// yet that he is.
+    /// Whether the player presented a token, which is required if they are already registered. This is checked here
+    /// because the proposing node may not know about the registration yet.
     pub authenticated: bool,
-    /// The address.
+    /// The email address.
     pub email: Email,
-    /// The code as given.
+    /// Hash of the submitted verification code.
     pub hash: CodeHash,
-    /// How long the first tokens are valid.
+    /// Lifetimes of the first token pair.
     pub lifetimes: Lifetimes,
 }
 
@@ -141,19 +141,19 @@ impl fmt::Display for BindEmail {
     }
 }
 
-/// An address belongs to one player at a time.
+/// Checks that the email address does not belong to another player.
 pub(super) fn check_free(owner: Option<&Player>, player: PlayerId) -> Result<(), Rejection> {
     if owner.is_some_and(|owner| owner.id != player) { Err(Rejection::EmailTaken) } else { Ok(()) }
 }
 
-/// Tell whoever reads an address's mail which player it belongs to, and let him in. Uses the code up.
+/// Logs in the player who owns an email address, and returns their account and tokens. Consumes the verification code.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecoverPlayer {
-    /// The address.
+    /// The email address.
     pub email: Email,
-    /// The code as given.
+    /// Hash of the submitted verification code.
     pub hash: CodeHash,
-    /// How long the tokens are valid.
+    /// Lifetimes of the new tokens.
     pub lifetimes: Lifetimes,
 }
 
@@ -178,10 +178,10 @@ impl fmt::Display for RecoverPlayer {
     }
 }
 
-/// Make a registered player a guest again.
+/// Removes a registered player's email address, which makes them a guest again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnbindEmail {
-    /// Whom.
+    /// The player.
     pub player: PlayerId,
 }
 

@@ -1,5 +1,5 @@
-//! The queue: a session joins it, or leaves it; and who does not want to be paired with whom. Who is paired stands in
-//! [`crate::state::queue`] and [`crate::state::lines`].
+//! Commands to join and leave the matchmaking queue, and to block players. Pairing is in [`crate::state::queue`] and
+//! [`crate::state::lines`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,17 +21,17 @@ use crate::records::Records;
 use crate::state::queue::Ticket;
 use crate::state::{Machine, Turn};
 
-/// Put a session in the queue. Joining again goes to the end, except that a suspended ticket keeps
-/// its join time. A ticket waits while its session still has a seat.
+/// Adds a session to the queue. Joining again moves the ticket to the end, except that a suspended ticket keeps its
+/// join time. A ticket is not paired while its session still has a seat.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinQueue {
-    /// Who.
+    /// The joining session.
     pub session: SessionKey,
-    /// The connection it came by, for whoever reads the log: it may be an older one of the session.
+    /// The socket that sent the request, for diagnostics only. It may be an older socket of the session.
     pub socket: SocketId,
-    /// Normalized team as JSON text, at most [`crate::limits::TEAM_BYTES_MAX`].
+    /// The normalised team as JSON text, at most [`crate::limits::TEAM_BYTES_MAX`].
     pub team: Arc<str>,
-    /// Clocks of the battle, if this becomes the older ticket.
+    /// Time limits of the battle, used if this is the older ticket of a pair.
     pub clocks: Clocks,
 }
 
@@ -46,14 +46,15 @@ impl Rule for JoinQueue {
 }
 
 impl JoinQueue {
-    /// The same in a line, where there are lines. It is asked for once nothing stands against the join.
+    /// Adds the ticket. If the feature level supports per-rule-set queues, `line` selects the queue; it is only called
+    /// once all checks have passed.
     fn join(
         &self,
         machine: &mut Machine,
         turn: &mut Turn<'_>,
         line: impl FnOnce(&mut dyn Records) -> Line,
     ) -> Result<Queued, Rejection> {
-        // Through any of its sockets: an older one lives on beside the newest (contract 3.8).
+        // Any socket of the session may join, because older ones stay connected alongside the newest (contract 3.8).
         if machine.sessions.get(&self.session).is_none() {
             return Err(Rejection::SessionGone);
         }
@@ -97,10 +98,10 @@ impl fmt::Display for JoinQueue {
     }
 }
 
-/// Take a session out of the queue; it need not be there.
+/// Removes a session from the queue. Succeeds even if it is not queued.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaveQueue {
-    /// Who.
+    /// The leaving session.
     pub session: SessionKey,
 }
 
@@ -121,14 +122,14 @@ impl fmt::Display for LeaveQueue {
     }
 }
 
-/// Put a session in the line of a rule set. One that stands in another line changes over, and goes to the end.
+/// Adds a session to the queue of a rule set. A session in another queue moves to the end of this one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinLine {
-    /// Who, and with what.
+    /// The session and its team.
     pub join: JoinQueue,
-    /// Which line; the older ticket's counts where two differ.
+    /// The queue to join. If two tickets describe it differently, the older ticket's description applies.
     pub line: Line,
-    /// What a database knows of the player's rating, for a cluster that has none of him.
+    /// The player's rating from the external database, used if the cluster has none for the player.
     pub known: Option<Rating>,
 }
 
@@ -146,7 +147,7 @@ impl Rule for JoinLine {
     }
 }
 
-/// Takes over what a database knows of a player's rating in a line.
+/// Imports a player's rating for a queue's rule set from the external database.
 pub(super) fn adopt(
     records: &mut dyn Records,
     player: PlayerId,
@@ -164,14 +165,14 @@ impl fmt::Display for JoinLine {
     }
 }
 
-/// From here on these two are never paired, or may be again.
+/// Blocks or unblocks a player. Two players are never paired while one blocks the other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BlockPlayer {
-    /// Who does not want to meet the other.
+    /// The player who blocks.
     pub by: PlayerId,
-    /// The other, who need not know.
+    /// The blocked player, who is not notified.
     pub whom: PlayerId,
-    /// Whether it is so.
+    /// `true` to block, `false` to unblock.
     pub blocked: bool,
 }
 

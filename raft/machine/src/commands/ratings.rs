@@ -1,4 +1,4 @@
-//! Ratings that a database keeps, too: it has heard of them.
+//! The command that synchronises ratings with the external database.
 
 use std::fmt;
 
@@ -12,13 +12,13 @@ use crate::limits::RATINGS_KEPT_MAX;
 use crate::ratings::{Rating, Writer};
 use crate::state::{Machine, Turn};
 
-/// The database that keeps the accounts has these ratings. One that has changed since waits on.
+/// Records that the external database has stored these ratings. A rating that has changed since then stays pending.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KeepRatings {
-    /// Whose, by which rule set, and after how many games; at most [`RATINGS_KEPT_MAX`].
+    /// The stored ratings, as player, rule set and number of games. At most [`RATINGS_KEPT_MAX`].
     pub kept: Vec<(PlayerId, RuleSetId, u32)>,
-    /// What it has of players whom nobody knew here when they first played; as many at most. Their battles here count on
-    /// top of it.
+    /// Ratings found in the database for players who had none here when they first played, with the same limit. Their
+    /// battles in this cluster are applied on top.
     pub found: Vec<(PlayerId, RuleSetId, Rating)>,
 }
 

@@ -1,5 +1,4 @@
-//! Battle reports: whether there are any, what is rendered of one, and which ones go. The whole of it stands
-//! in [`crate::reports`].
+//! Commands that enable, store and expire battle reports. See [`crate::reports`] for an overview.
 
 use std::fmt;
 use std::sync::Arc;
@@ -18,10 +17,10 @@ use crate::reports::{
 };
 use crate::state::{Machine, Turn};
 
-/// From here on battles get reports, or none. Those that run keep what they have.
+/// Enables or disables reports for new battles. Running battles are not affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetReports {
-    /// Whether they get some.
+    /// Whether new battles get reports.
     pub enabled: bool,
 }
 
@@ -42,12 +41,12 @@ impl fmt::Display for SetReports {
     }
 }
 
-/// What playing an ended battle once more for an observer came to. Only the first answer counts.
+/// Stores the result of replaying an ended battle from an observer's view. Only the first result is stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreReport {
-    /// Whose room's report.
+    /// The battle's room.
     pub room: RoomId,
-    /// The messages, or why there are none.
+    /// The rendered messages, or the reason why there are none.
     pub rendered: Rendered,
 }
 
@@ -72,7 +71,7 @@ impl Rule for StoreReport {
             return Ok(Done);
         }
         if row.messages != ReportMessages::Pending {
-            // Somebody else was first.
+            // Another proposal has already stored it.
             return Ok(Done);
         }
         let mut writer = Writer(turn.records);
@@ -83,7 +82,7 @@ impl Rule for StoreReport {
             }
             Rendered::Messages(_) => ReportMessages::Missing(WhyMissing::TooLarge),
             Rendered::Nothing(why) => ReportMessages::Missing(*why),
-            // Seen to above.
+            // Handled above.
             Rendered::Elsewhere => return Ok(Done),
         };
         writer.put(report, &ReportRow { messages, ..row });
@@ -103,20 +102,20 @@ impl fmt::Display for StoreReport {
     }
 }
 
-/// See [`StoreReport`].
+/// The result of rendering a report. See [`StoreReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Rendered {
-    /// What the shells make of a battle's messages; the machine doesn't look inside. At most
-    /// [`crate::limits::REPORT_BYTES_MAX`], or it counts as [`WhyMissing::TooLarge`].
+    /// The battle's rendered messages, which are opaque to the state machine. More than
+    /// [`crate::limits::REPORT_BYTES_MAX`] is recorded as [`WhyMissing::TooLarge`].
     Messages(Blob),
-    /// There will never be any.
+    /// The report will never have messages, for the given reason.
     Nothing(WhyMissing),
-    /// The whole report is in the database that keeps the players: nothing of it is needed here any more.
-    /// Refused where the cluster keeps them, and the others where a database does.
+    /// The whole report is in the external database, so the local copy can be deleted. This is the only valid variant
+    /// if an external database is used, and is rejected otherwise.
     Elsewhere,
 }
 
-/// Bytes, stored as they are.
+/// Opaque bytes, serialised as a byte string.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Blob(pub Arc<[u8]>);
 
@@ -162,15 +161,15 @@ impl<'de> Deserialize<'de> for Blob {
     }
 }
 
-/// Delete reports of battles that began too long ago, the oldest first, up to the first one that is
-/// still open or young enough.
+/// Deletes the reports of old battles, oldest first. Stops at the first report that is still open or not old enough.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpireReports {
-    /// Those that began before this go.
+    /// Reports of battles that started before this wall time are deleted.
     pub before: WallTime,
-    /// So do those that began this long ago by log time, milliseconds: no wrong clock keeps a report.
+    /// Reports that are at least this old in log time, in milliseconds, are also deleted, so a wrong wall clock cannot
+    /// keep a report.
     pub older_than_ms: u64,
-    /// At most so many at once, and never more than [`crate::limits::REPORTS_SWEPT_MAX`].
+    /// Maximum number of reports to delete, capped at [`crate::limits::REPORTS_SWEPT_MAX`].
     pub at_most: u32,
 }
 
@@ -200,13 +199,13 @@ impl fmt::Display for ExpireReports {
     }
 }
 
-/// Close reports that are open for too long although their battle doesn't run any more.
+/// Closes reports that have been open for too long and whose battle is no longer running.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CloseStaleReports {
-    /// How long is too long by log time, milliseconds.
+    /// Minimum age of such a report in log time, in milliseconds.
     pub older_than_ms: u64,
-    /// Number of the first report to look at; one call looks at
-    /// [`crate::limits::REPORTS_SWEPT_MAX`] of them.
+    /// Number of the first report to examine. One command examines at most [`crate::limits::REPORTS_SWEPT_MAX`]
+    /// reports.
     pub from: u64,
 }
 
@@ -227,7 +226,7 @@ impl Rule for CloseStaleReports {
         for report in &open {
             let Some(mut row) = turn.records.report(*report) else { continue };
             if turn.now.ms_since(row.opened) < self.older_than_ms {
-                // All that follow are younger.
+                // All later reports are newer.
                 return Ok(Swept { reports, next: None });
             }
             if machine.rooms.get(row.room).is_some_and(|room| room.is_live()) {

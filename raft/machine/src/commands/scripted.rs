@@ -21,9 +21,9 @@ use crate::state::{Machine, Turn};
 /// [`EndBattle`] with the reason that the rules gave. The battle's report keeps it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndBattleBecause {
-    /// The end itself.
+    /// The underlying command.
     pub end: EndBattle,
-    /// Truncated after [`END_REASON_BYTES_MAX`].
+    /// The reason, truncated to [`END_REASON_BYTES_MAX`].
     pub reason: Arc<str>,
 }
 
@@ -49,14 +49,14 @@ impl fmt::Display for EndBattleBecause {
     }
 }
 
-/// Stores a [`Checkpoint`](crate::Checkpoint) of a live battle in place of its older one.
+/// Stores a [`Checkpoint`](crate::Checkpoint) of a live battle, replacing the previous one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SaveCheckpoint {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
-    /// Number of the last input that it contains.
+    /// Number of the last input that the checkpoint includes.
     pub after: u32,
-    /// At least one, at most [`CHECKPOINT_BYTES_MAX`].
+    /// The checkpoint's data: 1 to [`CHECKPOINT_BYTES_MAX`] bytes.
     pub bytes: Blob,
 }
 
@@ -86,14 +86,14 @@ impl fmt::Display for SaveCheckpoint {
     }
 }
 
-/// Appends an [`Input::Pause`]: a player waits while their node rebuilds the battle.
+/// Appends an [`Input::Pause`], which pauses the clocks while a player's node rebuilds the battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PauseClocks {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
-    /// The player who waits.
+    /// The seat of the waiting player.
     pub seat: Seat,
-    /// Longest duration in milliseconds; 0 ends the pause.
+    /// Maximum duration in milliseconds. 0 ends the pause.
     pub ms: u32,
 }
 
@@ -113,7 +113,7 @@ impl Rule for PauseClocks {
             _ => None,
         };
         let earlier: Vec<u32> = room.inputs.iter().filter_map(|it| of_seat(&it.input)).collect();
-        // A pause that has begun can always be ended, once.
+        // A pause that has started can always be ended, but only once.
         let is_allowed = match ms {
             0 => earlier.last().is_some_and(|last| *last > 0),
             _ => earlier.len() < PAUSES_MAX,

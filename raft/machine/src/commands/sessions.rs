@@ -1,4 +1,4 @@
-//! Sessions: their sockets come and go, and somebody may end them from outside.
+//! Commands that open and close sessions as their sockets connect and disconnect, and that end sessions by force.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -16,19 +16,19 @@ use crate::limits::{ADDRESS_LEN_MAX, GRACE_MAX_MS, clipped};
 use crate::state::sessions::Session;
 use crate::state::{Machine, Turn};
 
-/// A socket of the proposal's node has been admitted for this session. A socket that the session had
-/// before is replaced (not closed); a lost seat is bound again by the rules of `state/seats.rs`.
+/// Records that the proposing node has admitted a socket for a session. The session's previous socket is replaced but
+/// not closed. A lost seat is bound again as described in `state/seats.rs`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenSession {
-    /// Who.
+    /// The session.
     pub session: SessionKey,
-    /// Through which connection.
+    /// The admitted socket.
     pub socket: SocketId,
-    /// The client's address, without port.
+    /// The client's IP address, without a port.
     pub address: Arc<str>,
-    /// Whether the client chose its session id (it can then come back with it).
+    /// Whether the client chose its session id, and can therefore reconnect with it.
     pub chosen: bool,
-    /// Whether a registered player proved to be it by token.
+    /// Whether the player authenticated with a token.
     pub authenticated: bool,
 }
 
@@ -47,7 +47,8 @@ impl Rule for OpenSession {
 }
 
 impl OpenSession {
-    /// The same for whoever has found the player. `name`: what a player is called who is kept outside.
+    /// Opens the session once the caller has checked that the player exists. `name` is the display name of a player
+    /// stored in the external database.
     pub(super) fn open(
         &self,
         machine: &mut Machine,
@@ -62,7 +63,7 @@ impl OpenSession {
         if let Some(newer) = &before
             && machine.sessions.older.find(&self.session, &self.socket).is_some()
         {
-            // Said before, and by now a newer one has come.
+            // This is a retry, and a newer socket has connected since.
             return Ok(Opened { seat: machine.take_seat(turn, &self.session, newer) });
         }
         let session = Session {
@@ -94,14 +95,14 @@ impl fmt::Display for OpenSession {
     }
 }
 
-/// A connection is gone. Does nothing unless it is still the session's current one.
+/// Records that a socket has disconnected. The session is only affected if this is still its current socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CloseSession {
-    /// Who.
+    /// The session.
     pub session: SessionKey,
-    /// Which connection.
+    /// The socket that disconnected.
     pub socket: SocketId,
-    /// Time to come back to a battle, milliseconds; 0 loses it at once.
+    /// Grace period for reconnecting to a battle, in milliseconds. With 0, the player loses immediately.
     pub grace_ms: u64,
 }
 
@@ -130,14 +131,14 @@ impl fmt::Display for CloseSession {
     }
 }
 
-/// Somebody wants a player's connections gone. For the game it is as if the player had left.
+/// Ends a player's sessions by force. The game treats this as if the player had disconnected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndSessions {
-    /// Whose.
+    /// The player.
     pub player: PlayerId,
-    /// Which session; `None`: all of them.
+    /// The session to end, or `None` for all sessions.
     pub session: Option<SessionId>,
-    /// Time to come back to a battle, milliseconds; 0 loses it at once.
+    /// Grace period for reconnecting to a battle, in milliseconds. With 0, the player loses immediately.
     pub grace_ms: u64,
 }
 
@@ -163,14 +164,15 @@ impl fmt::Display for EndSessions {
     }
 }
 
-/// Closes these sessions with all their sockets, whose clients must not come back by themselves; says how many there were.
+/// Closes the sessions and all their sockets, whose clients must not reconnect automatically. Returns the number of
+/// sessions closed.
 pub(super) fn end_all(
     machine: &mut Machine,
     turn: &mut Turn<'_>,
     keys: Vec<SessionKey>,
     grace_ms: u64,
 ) -> u32 {
-    // Taken before any is closed: those that end together are not each other's successors.
+    // Collect the siblings before closing any session, so that sessions that end together do not succeed each other.
     let siblings: Vec<_> = keys.iter().map(|key| machine.sessions.siblings(key)).collect();
     let mut sessions = 0;
     for (key, siblings) in keys.into_iter().zip(siblings) {
@@ -186,7 +188,8 @@ pub(super) fn end_all(
     sessions
 }
 
-/// Has a player gone from everywhere, also from where he is only expected back; says how many sessions he had.
+/// Removes a player from all sessions, queues, battles and private rooms, including places held for their reconnect.
+/// Returns the number of sessions closed.
 pub(super) fn expel(machine: &mut Machine, turn: &mut Turn<'_>, player: PlayerId) -> u32 {
     let keys = machine.sessions.of_player(player).collect();
     let sessions = end_all(machine, turn, keys, 0);
@@ -206,15 +209,15 @@ pub(super) fn expel(machine: &mut Machine, turn: &mut Turn<'_>, player: PlayerId
     sessions
 }
 
-/// Has these sessions leave the parties in which they are.
+/// Removes the sessions from their private rooms.
 pub(super) fn leave_parties(machine: &mut Machine, turn: &mut Turn<'_>, members: &[SessionKey]) {
     for key in members {
-        // It may be in none.
+        // The session may not be in a private room.
         let _ = machine.leave_party(turn, key, None);
     }
 }
 
-/// Closes a session, its ticket and, after the grace, its seat. Tells which connection it had.
+/// Closes a session, and gives up its ticket and, after the grace period, its seat. Returns the socket that it had.
 fn let_go(
     machine: &mut Machine,
     turn: &mut Turn<'_>,

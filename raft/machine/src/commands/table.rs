@@ -1,5 +1,5 @@
-//! What the table of commands is made into: the enum with its encoding, and everything that has an arm for
-//! each command. It asks each struct for all that a command needs, so one that lacks a part does not compile.
+//! The macro that generates the `Command` enum, its encoding and its dispatch methods from the table of commands. The
+//! generated code uses every required item of each command's struct, so an incomplete command does not compile.
 
 macro_rules! commands {
     (
@@ -16,21 +16,22 @@ macro_rules! commands {
         }
 
         impl Command {
-            /// Tells the commands apart in remembered answers.
+            /// Returns the tag that identifies the command's type in stored replies.
             pub(crate) fn kind(&self) -> u8 {
                 match self {
                     $(Self::$command(_) => $command::KIND,)+
                 }
             }
 
-            /// The lowest behaviour level at which it may be proposed.
+            /// Returns the lowest feature level at which the command may be proposed.
             pub fn since_level(&self) -> u32 {
                 match self {
                     $(Self::$command(command) => command.since_level(),)+
                 }
             }
 
-            /// Whether it may be as large as [`crate::limits::REPORT_BYTES_MAX`] and needs an entry of its own.
+            /// Returns whether the command may be as large as [`crate::limits::REPORT_BYTES_MAX`] and needs its own log
+            /// entry.
             pub fn is_large(&self) -> bool {
                 match self {
                     $(Self::$command(_) => $command::IS_LARGE,)+
@@ -70,7 +71,7 @@ macro_rules! commands {
             }
         )+
 
-        /// The lines of the table, counted as the encoding counts them.
+        /// Numbers the table's rows in the same way as the encoding does.
         enum Place {
             $($command,)+
         }
@@ -78,7 +79,7 @@ macro_rules! commands {
         $(
             const _: () = assert!(
                 Place::$command as u32 == $command::POSITION,
-                concat!("the POSITION of ", stringify!($command), " is not its line in the table"),
+                concat!("the POSITION of ", stringify!($command), " does not match its row in the table"),
             );
         )+
 

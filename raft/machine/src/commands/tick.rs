@@ -1,4 +1,4 @@
-//! Time that passes while nobody asks for anything.
+//! The command that advances log time when there are no other proposals.
 
 use std::fmt;
 
@@ -8,7 +8,7 @@ use super::Rule;
 use crate::applied::{Done, Rejection};
 use crate::state::{Machine, Turn};
 
-/// Time passed: whatever is due happens. Proposed by the leader at [`crate::Machine::next_deadline`].
+/// Advances log time so that due deadlines fire. The leader proposes it at [`crate::Machine::next_deadline`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tick;
 
@@ -17,7 +17,7 @@ impl Rule for Tick {
     const KIND: u8 = 15;
     const LEVEL: u32 = 1;
 
-    /// What is due happens before any command.
+    /// Does nothing, because due deadlines fire before every command.
     fn apply(&self, _machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
         Ok(Done)
     }

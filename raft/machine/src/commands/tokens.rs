@@ -1,13 +1,13 @@
-//! Tokens: a pair is given, exchanged for the next one, and revoked with its family.
+//! Commands that issue, refresh and revoke tokens.
 //!
-//! Each pair of a family is given for the refresh token of the one before, once:
+//! Refresh tokens are rotated: each one can be exchanged once for the next pair of its family.
 //!
-//! | Presented | Answer |
+//! | Presented refresh token | Result |
 //! |---|---|
-//! | the family's newest refresh token | the next pair |
-//! | the one before, within [`REFRESH_REPEAT_MS`] | the same pair again: the first answer was lost |
-//! | any other of a known family | refused, and the family is revoked: somebody has a copy |
-//! | one of an unknown family | a pair; the family is known from here on |
+//! | the family's newest | the next pair |
+//! | the previous one, within [`REFRESH_REPEAT_MS`] | the same pair again, because the first response was lost |
+//! | any other of a known family | rejected, and the family is revoked because the token was copied |
+//! | one of an unknown family | a new pair; the family is tracked from then on |
 //!
 //! [`REFRESH_REPEAT_MS`]: crate::limits::REFRESH_REPEAT_MS
 
@@ -23,16 +23,16 @@ use crate::records::Player;
 use crate::state::tokens::Lifetimes;
 use crate::state::{Machine, Turn};
 
-/// Exchange a refresh token for a new pair. Its signature and its expiry were checked.
+/// Exchanges a refresh token for a new pair. The proposer has already checked its signature and expiry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefreshTokens {
-    /// Whose token it is.
+    /// The token's owner.
     pub player: PlayerId,
     /// The token's id.
     pub token: TokenId,
-    /// How long it would be valid still, milliseconds.
+    /// The token's remaining lifetime, in milliseconds.
     pub remaining_ms: u64,
-    /// How long the new pair is valid.
+    /// Lifetimes of the new pair.
     pub lifetimes: Lifetimes,
 }
 
@@ -49,7 +49,7 @@ impl Rule for RefreshTokens {
 }
 
 impl RefreshTokens {
-    /// The same for whoever has found the player.
+    /// Refreshes the tokens of a player whom the caller has already looked up.
     pub(super) fn refresh(
         &self,
         machine: &mut Machine,
@@ -84,12 +84,12 @@ impl fmt::Display for RefreshTokens {
     }
 }
 
-/// Accept this token no longer, nor any other of its family. It may be revoked already.
+/// Revokes a token and all other tokens of its family. Idempotent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RevokeToken {
     /// The token's id.
     pub token: TokenId,
-    /// How long it would be valid still, milliseconds.
+    /// The token's remaining lifetime, in milliseconds.
     pub remaining_ms: u64,
 }
 
@@ -110,12 +110,12 @@ impl fmt::Display for RevokeToken {
     }
 }
 
-/// A new guest account that proves by token to be itself, and its first pair.
+/// Creates a guest account that authenticates with tokens, and issues its first pair.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateGuestWithTokens {
-    /// The account.
+    /// The account to create.
     pub guest: CreatePlayer,
-    /// How long the pair is valid.
+    /// Lifetimes of the pair.
     pub lifetimes: Lifetimes,
 }
 

@@ -1,4 +1,4 @@
-//! Sweeps and deletions of reports that only a defect could leave, and what is left after them.
+//! Tests for sweeping and deleting orphaned reports, which only a bug could leave behind.
 
 use super::*;
 use crate::clock::LogTime;
@@ -27,7 +27,7 @@ fn turn(records: &mut MemoryRecords, now: u64) -> Turn<'_> {
     }
 }
 
-/// An open report that no room belongs to, as a defect could leave it.
+/// Inserts an open report without a room, as a bug could leave it.
 fn leave_open(records: &mut MemoryRecords, number: usize, opened: u64) {
     let room = format!("{:-<21}", format!("room{number}")).parse().unwrap();
     let players = ["ann", "bob"].map(|name| format!("{name:_<21}").parse().unwrap());
@@ -58,7 +58,7 @@ fn a_report_whose_battle_is_gone_is_closed_as_abandoned_once_it_is_old() {
     assert_eq!(end.result, ReportResult::Abandoned { timeout: true });
     assert_eq!((end.at, end.seconds), (WallTime(DAY_MS + 9), 86_400));
     assert_eq!(view.open_count(10), 2);
-    assert_eq!(view.stats(oldest.players[0]), None, "nobody has won or lost it");
+    assert_eq!(view.stats(oldest.players[0]), None, "an abandoned battle does not count in the statistics");
 }
 
 #[test]
@@ -101,7 +101,7 @@ fn nothing_is_left_of_deleted_reports_but_statistics_and_the_place_to_go_on() {
     let swept = expire.apply(&mut machine, &mut turn(&mut records, 1)).unwrap();
     assert_eq!(swept, Swept { reports: 2, next: None });
     let left: Vec<_> = records.all().map(|(key, _)| key[0]).collect();
-    assert_eq!(left, [b'c', b'c'], "the first and the next number are equal");
+    assert_eq!(left, [b'c', b'c'], "only the two report counters remain");
 }
 
 fn setup() -> BattleSetup {
@@ -121,7 +121,7 @@ fn setup() -> BattleSetup {
     }
 }
 
-/// A machine whose players are kept in a database, with so many reports waiting for it.
+/// Returns a state machine that uses an external database, with `waiting` reports pending for it.
 fn outside(records: &mut MemoryRecords, waiting: u64) -> Machine {
     let mut machine = Machine::new();
     let home = RecordsHome::Database([1; 16]);
@@ -163,5 +163,5 @@ fn a_report_left_open_waits_for_the_database_once_it_is_abandoned() {
     let stored = StoreReport { room, rendered: Rendered::Elsewhere };
     stored.apply(&mut machine, &mut turn(&mut records, DAY_MS)).unwrap();
     let left: Vec<_> = records.all().map(|(key, _)| key[0]).collect();
-    assert_eq!(left, [b'c', b'c'], "the first and the next number are equal");
+    assert_eq!(left, [b'c', b'c'], "only the two report counters remain");
 }
