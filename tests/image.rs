@@ -1,13 +1,14 @@
-//! The Dockerfile copies enough for cargo: its build stage is gone through, with a cargo that only reads the manifests.
+//! Checks that the Dockerfile copies everything that cargo needs, by running its build stage with a cargo that only
+//! reads the manifests.
 //!
-//! `make compose-test` builds the image for real, which takes minutes; what breaks it most often is noticed here.
+//! `make compose-test` builds the real image, which takes minutes. This test catches its most common failures.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// Programs that the stage may call, as they are.
+/// Programs that the stage may call unmodified.
 const TOOLS: [&str; 7] = ["cat", "cp", "find", "mkdir", "rm", "tee", "touch"];
 
 fn root() -> &'static Path {
@@ -18,16 +19,16 @@ fn read(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("read {}: {error}", path.display()))
 }
 
-/// What `.dockerignore` lets through, relative to the root.
+/// Returns the paths that `.dockerignore` allows, relative to the root.
 fn context() -> Vec<PathBuf> {
     let text = read(&root().join(".dockerignore"));
     let mut rules = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    assert_eq!(rules.next(), Some("*"), "nothing reaches the build but what is named");
-    let allowed = |rule: &str| PathBuf::from(rule.strip_prefix('!').expect("it is let through"));
+    assert_eq!(rules.next(), Some("*"), ".dockerignore must exclude everything by default");
+    let allowed = |rule: &str| PathBuf::from(rule.strip_prefix('!').expect("every other rule is an exception"));
     rules.map(allowed).collect()
 }
 
-/// The instructions of the first stage, each with its arguments.
+/// Returns the instructions of the first stage, with their arguments.
 fn build_stage() -> Vec<(String, String)> {
     let text = read(&root().join("Dockerfile"));
     let lines = text.lines().filter(|line| !line.starts_with('#'));
@@ -40,45 +41,45 @@ fn build_stage() -> Vec<(String, String)> {
 
 fn copy(from: &Path, to: &Path) {
     if !from.is_dir() {
-        fs::create_dir_all(to.parent().expect("it is in a folder")).expect("make a folder");
+        fs::create_dir_all(to.parent().expect("the path has a parent")).expect("create a directory");
         fs::copy(from, to).unwrap_or_else(|error| panic!("copy {}: {error}", from.display()));
         return;
     }
-    for entry in fs::read_dir(from).expect("read a folder") {
-        let entry = entry.expect("read a folder");
+    for entry in fs::read_dir(from).expect("read a directory") {
+        let entry = entry.expect("read a directory");
         if entry.file_name() != "target" {
             copy(&entry.path(), &to.join(entry.file_name()));
         }
     }
 }
 
-/// One `COPY` from the context.
+/// Emulates one `COPY` from the build context.
 fn copy_step(arguments: &str, context: &[PathBuf], stage: &Path) {
     let mut paths: Vec<&str> = arguments.split_whitespace().collect();
-    let to = stage.join(paths.pop().expect("it is copied somewhere"));
+    let to = stage.join(paths.pop().expect("COPY has a destination"));
     for path in paths {
         if path == "." {
             context.iter().for_each(|path| copy(&root().join(path), &to.join(path)));
             continue;
         }
         let is_there = context.iter().any(|allowed| Path::new(path).starts_with(allowed));
-        assert!(is_there, "COPY {path}: .dockerignore leaves it out");
+        assert!(is_there, "COPY {path}: excluded by .dockerignore");
         let from = root().join(path);
-        let name = from.file_name().expect("it has a name");
+        let name = from.file_name().expect("the path has a file name");
         if from.is_dir() { copy(&from, &to) } else { copy(&from, &to.join(name)) }
     }
 }
 
-/// A folder with the programs of the stage. Cargo has a compiler there that compiles nothing: once it is asked to, cargo
-/// has read all manifests and the lock file.
+/// Fills a directory with the stage's programs. Cargo gets a stub compiler: by the time that it is invoked, cargo has
+/// read all manifests and the lock file.
 fn tools(folder: &Path) {
     for tool in TOOLS {
         let places = ["/usr/bin", "/bin"].map(|place| Path::new(place).join(tool));
-        let place = places.iter().find(|place| place.exists()).expect("a usual program is there");
-        std::os::unix::fs::symlink(place, folder.join(tool)).expect("make a link");
+        let place = places.iter().find(|place| place.exists()).expect("the standard tool is installed");
+        std::os::unix::fs::symlink(place, folder.join(tool)).expect("create a symlink");
     }
     let (at, cargo) = (folder.display(), env!("CARGO"));
-    let path = std::env::var("PATH").expect("the compiler is found by it");
+    let path = std::env::var("PATH").expect("PATH is set");
     let rustc = "#!/bin/sh\ncase \"$*\" in *-vV* | *___*) exec rustc \"$@\" ;; esac\necho COMPILES >&2\nexit 1\n";
     let cargo = format!(
         "#!/bin/sh\necho \"$@\" >>'{at}/calls'\nexport PATH='{path}' RUSTC='{at}/no-compiler'\n\
@@ -89,16 +90,16 @@ fn tools(folder: &Path) {
     for (name, text) in scripts {
         let path = folder.join(name);
         fs::write(&path, text).expect("write a script");
-        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("let it be run");
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).expect("make the script executable");
     }
 }
 
 #[test]
 fn what_the_dockerfile_copies_is_enough_for_each_of_its_calls_of_cargo() {
-    let work = tempfile::tempdir().expect("make a temporary folder");
+    let work = tempfile::tempdir().expect("create a temporary directory");
     let [stage, bin, out] = ["build", "bin", "out"].map(|name| work.path().join(name));
     for folder in [&stage, &bin, &out] {
-        fs::create_dir(folder).expect("make a folder");
+        fs::create_dir(folder).expect("create a directory");
     }
     tools(&bin);
     let context = context();
@@ -127,8 +128,8 @@ fn what_sources_include_reaches_the_build() {
         ["src", "raft/src", "raft/machine/src", "storage/src"].map(PathBuf::from).into();
     let mut seen = 0;
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(root().join(&folder)).expect("read a folder") {
-            let path = folder.join(entry.expect("read a folder").file_name());
+        for entry in fs::read_dir(root().join(&folder)).expect("read a directory") {
+            let path = folder.join(entry.expect("read a directory").file_name());
             if root().join(&path).is_dir() {
                 folders.push(path);
                 continue;
@@ -136,7 +137,7 @@ fn what_sources_include_reaches_the_build() {
             let is_source =
                 path.extension().is_some_and(|kind| kind == "rs") && !path.ends_with("tests.rs");
             let text = if is_source { read(&root().join(&path)) } else { continue };
-            // Folders of files that become a part of the binary stand from the root.
+            // Paths of embedded directories are relative to the root.
             for folder in text.split("#[folder = \"").skip(1).filter_map(|it| it.split('"').next())
             {
                 let is_there = context.iter().any(|allowed| Path::new(folder).starts_with(allowed));
@@ -149,8 +150,8 @@ fn what_sources_include_reaches_the_build() {
                     continue;
                 };
                 let included = included
-                    .strip_prefix(root().canonicalize().expect("it is there"))
-                    .expect("it is ours");
+                    .strip_prefix(root().canonicalize().expect("the root exists"))
+                    .expect("the included file is in the repository");
                 assert!(
                     context.iter().any(|allowed| included.starts_with(allowed)),
                     "{} includes {}",
@@ -161,5 +162,5 @@ fn what_sources_include_reaches_the_build() {
             }
         }
     }
-    assert!(seen > 3, "the sources are where this test looks for them");
+    assert!(seen > 3, "too few includes found: have the sources moved?");
 }

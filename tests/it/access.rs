@@ -1,7 +1,9 @@
-//! Who may do what: each route, event and command is tried by everybody, and `docs/protocol/access.md` says what came of it.
+//! Access control matrix. Every route, event and command is tried by every kind of caller, and the results are compared
+//! with `docs/protocol/access.md`.
 //!
-//! What there is to try is not listed here, so anything new stands on the page or fails a test. This writes the tables anew:
-//! `UPDATE_GOLDENFILES=1 cargo test --locked --workspace --test it -- access`.
+//! The routes, events and commands are discovered rather than listed here, so a new one fails a test until it is
+//! documented. To regenerate the tables, run `UPDATE_GOLDENFILES=1 cargo test --locked --workspace --test it --
+//! access`.
 
 mod events;
 mod operators;
@@ -23,9 +25,9 @@ use crate::harness::{Http, Server, guest};
 const ADMIN: &str = "admin@game.example";
 const PAGE: &str = "docs/protocol/access.md";
 
-/// Who asks, and about whom.
+/// A kind of caller, and the player that its requests refer to.
 struct Caller {
-    /// As the page calls him.
+    /// The caller's column name in the document.
     name: &'static str,
     about: String,
     proof: Proof,
@@ -33,14 +35,14 @@ struct Caller {
 
 enum Proof {
     None,
-    /// An access token of this player.
+    /// An access token for this player.
     Token(String),
-    /// What `serverv2 console` prints.
+    /// A console token, as printed by `serverv2 console`.
     Pass(String),
 }
 
 impl Caller {
-    /// Another one each time, as some routes end the tokens of who asks.
+    /// Returns the caller's token. Access tokens are new each time, because some routes revoke the caller's token.
     fn token(&self) -> Option<String> {
         static MADE: AtomicU32 = AtomicU32::new(0);
         let number = MADE.fetch_add(1, Ordering::Relaxed);
@@ -59,7 +61,7 @@ impl Caller {
     }
 }
 
-/// A server, and everybody who may come to it.
+/// A server and one caller of each kind.
 struct Cast {
     server: Server,
     callers: [Caller; 9],
@@ -78,10 +80,10 @@ impl Cast {
         let pass = async |command: &[&str]| {
             let told = said(&operate(&server, command).await);
             let pass = told.lines().next().and_then(|url| url.rsplit(['#', '=']).next());
-            Proof::Pass(pass.expect("an address with a pass").to_owned())
+            Proof::Pass(pass.expect("the output has a URL with a console token").to_owned())
         };
         let about_ann = |name, proof| Caller { name, about: ann.clone(), proof };
-        // Ann herself comes behind all who ask about her: she may delete herself.
+        // Ann comes after all the callers that refer to Ann, because Ann's requests may delete the account.
         let callers = [
             about_ann("nobody", Proof::None),
             about_ann("other guest", Proof::Token(guest(&server).await)),
@@ -97,7 +99,7 @@ impl Cast {
     }
 }
 
-/// One table of the page, which is known there by its first word.
+/// One table of the document, identified by its first column heading.
 struct Table {
     columns: Vec<&'static str>,
     rows: BTreeMap<(String, String), String>,
@@ -108,7 +110,7 @@ impl Table {
         Self { columns: [what].into_iter().chain(who).collect(), rows: BTreeMap::new() }
     }
 
-    /// Fills the next cell of a row.
+    /// Appends the next cell to a row.
     fn note(&mut self, name: &str, method: &str, may: bool) {
         let title = || format!("| {} |", format!("{method} `{name}`").trim());
         let row = self.rows.entry((name.to_owned(), method.to_owned())).or_insert_with(title);
@@ -122,17 +124,17 @@ impl Table {
             [format!("| {} |", self.columns.join(" | ")), "|---".repeat(self.columns.len()) + "|"];
         let tried: Vec<String> = head.into_iter().chain(self.rows.into_values()).collect();
         let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(PAGE);
-        let page = std::fs::read_to_string(&file).expect("read the page");
+        let page = std::fs::read_to_string(&file).expect("read the document");
         let start = format!("| {} |", self.columns[0]);
         let written = page.split("\n\n").find(|part| part.starts_with(&start));
-        let written = written.expect("the page has this table").trim_end();
+        let written = written.expect("the document has this table").trim_end();
         if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
             return std::fs::write(&file, page.replace(written, &tried.join("\n")))
-                .expect("write it");
+                .expect("write the document");
         }
         for (tried, written) in tried.iter().zip(written.lines()) {
-            assert_eq!(tried, written, "{PAGE} says something else");
+            assert_eq!(tried, written, "{PAGE} is out of date");
         }
-        assert_eq!(tried.len(), written.lines().count(), "{PAGE} has other rows");
+        assert_eq!(tried.len(), written.lines().count(), "{PAGE} has a different number of rows");
     }
 }

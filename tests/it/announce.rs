@@ -1,4 +1,4 @@
-//! What admins tell the sockets of all nodes: by Redis, without one, and while one is away.
+//! Admin announcements to the sockets on all nodes: with Redis, without Redis, and while Redis is down.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use crate::tokens::{by, is_dismissed};
 
 const EMAIL: &str = "ann@game.example";
 const NEWS: &str = "announcement";
-/// Of each eight announcements all are to be heard.
+/// Number of announcements per phase, all of which must be delivered.
 const EIGHT: usize = 8;
 
 /// Three nodes, an admin, and a guest with a socket on each node.
@@ -29,7 +29,7 @@ impl Hall {
         Self::open_each(|_, options| change(options)).await
     }
 
-    /// Each node's options may be changed by its place.
+    /// Starts the fixture with options that may depend on the node's index.
     async fn open_each(change: impl Fn(usize, Options) -> Options) -> Self {
         let relay = Relay::start().await;
         let trio = Trio::start_with(|at, options| {
@@ -57,7 +57,7 @@ impl Hall {
         by(&self.token, &self.trio.nodes[at], Method::POST, &path).json(body).send().await
     }
 
-    /// Announces a number through this node, which says that all have heard.
+    /// Announces a number through the given node, and asserts that all nodes were reached.
     async fn announce(&self, at: usize, to: Value, number: usize) {
         let body = json!({"to": to, "event": NEWS, "data": {"number": number, "of": [at]}});
         let answer = self.post(at, "announce", &body).await;
@@ -66,7 +66,7 @@ impl Hall {
         assert_eq!(*data, json!({"nodesReached": 3, "nodes": 3}));
     }
 
-    /// Waits until everybody has heard exactly these numbers, in this order.
+    /// Waits until every guest has received exactly these numbers, in this order.
     async fn all_have_heard(&self, numbers: &[usize]) {
         for (_, client) in &self.guests {
             has_heard(client, numbers).await;
@@ -76,7 +76,7 @@ impl Hall {
 
 async fn has_heard(client: &Client, numbers: &[usize]) {
     let told = || async { heard(client) };
-    let told = eventually("the news", told, |told| told.len() >= numbers.len()).await;
+    let told = eventually("the announcements", told, |told| told.len() >= numbers.len()).await;
     assert_eq!(told, numbers);
 }
 
@@ -85,7 +85,7 @@ fn heard(client: &Client) -> Vec<usize> {
     client.events(NEWS).iter().map(|event| number(event.arg())).collect()
 }
 
-/// One of the counts of notices on the node's page.
+/// Reads one of the node's notice counters from its metrics.
 async fn notices(node: &Server, outcome: &str) -> u64 {
     let page = Http::get(node, "/metrics").send().await;
     let page = String::from_utf8_lossy(&page.body).into_owned();
@@ -135,11 +135,11 @@ async fn an_announcement_through_any_node_reaches_everybody_by_redis() {
     let (_, (channel, _)) =
         eventually("three subscriptions", channels, |(all, it)| *all == 1 && it.1 == 3).await;
     let id = channel.strip_prefix("arcadia:serverv2:").and_then(|it| it.strip_suffix(":notices"));
-    assert_eq!(id.map(str::len), Some(32), "product and cluster: {channel}");
+    assert_eq!(id.map(str::len), Some(32), "the channel names the product and the cluster: {channel}");
     everybody_hears(&hall).await;
     for node in &hall.trio.nodes {
         assert_eq!((notices(node, "done").await, notices(node, "lost").await), (6, 0));
-        // Its own come back from Redis; by the other way nothing came.
+        // A node's own notices come back from Redis. Nothing was sent over peer connections.
         assert_eq!(notices(node, "repeated").await, 2);
     }
 }
@@ -147,20 +147,20 @@ async fn an_announcement_through_any_node_reaches_everybody_by_redis() {
 #[tokio::test]
 async fn an_announcement_through_any_node_reaches_everybody_by_a_redis_cluster() {
     let redis = ThreeMasters::start().await;
-    // Each node subscribes at the first: at another one.
+    // Each node subscribes at the first address in its URL, which differs per node.
     let hall = Hall::open_each(|at, options| options.env("REDIS_URL", &redis.url_from(at))).await;
     let subscribed = || async { redis.masters.iter().map(subscribers).sum::<usize>() };
     eventually("three subscriptions", subscribed, |count| *count == 3).await;
     everybody_hears(&hall).await;
     for node in &hall.trio.nodes {
         assert_eq!((notices(node, "done").await, notices(node, "lost").await), (6, 0));
-        // From whichever master to whichever: each notice comes through Redis, and another way.
+        // Each notice arrives twice, through Redis and over a peer connection, whichever masters are involved.
         let repeated = || notices(node, "repeated");
-        eventually("all notices twice", repeated, |count| *count == 6).await;
+        eventually("every notice twice", repeated, |count| *count == 6).await;
     }
 }
 
-/// How many hear the nodes' notices at this server.
+/// Returns the number of subscribers to the notice channel on this Redis server.
 fn subscribers(redis: &Redis) -> usize {
     let found: Vec<String> = redis.ask(redis::cmd("PUBSUB").arg("CHANNELS"));
     let Some(channel) = found.first() else { return 0 };
@@ -228,20 +228,20 @@ async fn a_player_is_told_to_leave_whichever_node_he_is_on_and_sockets_are_count
         let nodes = [of(1, 1), of(2, 1), of(3, third)];
         json!({"total": 2 + third, "complete": true, "nodes": nodes})
     };
-    // A node that is slow to answer is left out, and `complete` says so.
-    let told = eventually("the word of all nodes", count, |now| now["complete"] == true).await;
+    // A node that responds slowly is left out, which `complete` reports.
+    let told = eventually("counts from all nodes", count, |now| now["complete"] == true).await;
     assert_eq!(told, counted(1));
     let (id, client) = &hall.guests[2];
     let tell = || async { hall.post(0, "disconnect", &json!({"playerId": id})).await.json() };
     let all = json!({"nodesReached": 3, "nodes": 3});
-    eventually("three nodes that have heard", tell, |told| told["data"] == all).await;
+    eventually("all three nodes to be reached", tell, |told| told["data"] == all).await;
     is_dismissed(client).await;
     eventually("two sockets", count, |now| *now == counted(0)).await;
     assert!(!hall.guests[0].1.is_closed() && !hall.guests[1].1.is_closed());
 
     hall.trio.nodes[2].kill9();
     let answer = hall.post(0, "announce", &json!({"to": "all", "event": NEWS})).await;
-    assert_eq!(answer.status, 200, "whoever is there hears it");
+    assert_eq!(answer.status, 200, "the remaining nodes are still reached");
     hall.guests[1].1.event(NEWS).await;
 }
 

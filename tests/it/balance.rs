@@ -1,5 +1,5 @@
-//! Where new clients are sent: what `/api/v1/cluster/assign` names, and what HAProxy's agent checks are told. A real
-//! HAProxy asks in `tests/js/agent.test.mjs`.
+//! Load balancing of new clients: `/api/v1/cluster/assign` and HAProxy agent checks. `tests/js/agent.test.mjs` tests
+//! with a real HAProxy.
 
 use futures::future::join_all;
 use hyper::Method;
@@ -13,10 +13,10 @@ use crate::harness::redis::Redis;
 use crate::harness::{Answer, Client, Http, Server, connected_guest, eventually};
 
 const ASSIGN: &str = "/api/v1/cluster/assign";
-/// Of so many answers in a row each is as wanted.
+/// Number of consecutive responses that must meet a condition.
 const IN_A_ROW: usize = 10;
 
-/// Nodes that are soon full, and that only their own word takes out.
+/// Options for nodes with a low connection limit, which are never marked dead during a test.
 fn small(options: Options) -> Options {
     options.env("CONNECTIONS_MAX", "100").env("NODE_GONE_AFTER_MS", "600000")
 }
@@ -30,18 +30,18 @@ async fn ask(node: &Server) -> Answer {
     Http::get(node, ASSIGN).send().await
 }
 
-/// The instance that this node names.
+/// Returns the instance that this node assigns.
 async fn named(node: &Server) -> String {
     let answer = ask(node).await;
     assert_eq!(answer.status, 200, "{answer:?}");
-    answer.json()["data"]["instanceId"].as_str().expect("an instance has a name").to_owned()
+    answer.json()["data"]["instanceId"].as_str().expect("the response has an instance id").to_owned()
 }
 
 async fn until_it_names(node: &Server, instance: &str) {
     eventually(instance, || named(node), |named| named == instance).await;
 }
 
-/// Waits until this node names the others and never this one.
+/// Waits until this node consistently assigns instances other than the given one.
 async fn until_it_never_names(node: &Server, instance: &str) {
     let row = || async {
         let mut row = Vec::new();
@@ -51,7 +51,7 @@ async fn until_it_never_names(node: &Server, instance: &str) {
         row
     };
     let others = |row: &Vec<String>| row.iter().all(|named| named != instance);
-    eventually("others in a row", row, others).await;
+    eventually("consecutive assignments of other nodes", row, others).await;
 }
 
 #[tokio::test]
@@ -70,11 +70,11 @@ async fn any_node_names_the_one_with_most_room_by_where_clients_reach_it() {
         until_it_names(node, "node-2").await;
     }
     let told = || async { ask(&trio.nodes[0]).await.json()["data"].clone() };
-    let told = eventually("the second", told, |told| told["instanceId"] == "node-2").await;
+    let told = eventually("node-2 to be assigned", told, |told| told["instanceId"] == "node-2").await;
     let port = trio.nodes[1].address().port();
     let expected =
         serde_json::json!({"instanceId": "node-2", "host": "game1.example", "port": port});
-    assert_eq!(told, expected, "and nothing of how full anybody is");
+    assert_eq!(told, expected, "the response must not reveal the load");
 }
 
 #[tokio::test]
@@ -86,7 +86,7 @@ async fn a_crowd_that_asks_at_once_is_spread() {
     let crowd: Vec<_> = join_all((0..60).map(|_| named(&trio.nodes[0]))).await;
     for instance in ["node-1", "node-2", "node-3"] {
         let count = crowd.iter().filter(|named| *named == instance).count();
-        // Not just a third: a node that is busy gets less.
+        // The share is not exactly a third, because a busy node gets fewer clients.
         assert!((8..=40).contains(&count), "{instance}: {count} of 60");
     }
 }
@@ -111,9 +111,9 @@ async fn nobody_is_sent_to_a_node_that_hangs_drains_or_is_dead() {
     };
     let watching = async {
         let ready = || async { Http::to(going, Method::GET, "/ready").send().await.status };
-        eventually("not ready", ready, |ready| *ready == 503).await;
+        eventually("the node to be unready", ready, |ready| *ready == 503).await;
         for _ in 0..IN_A_ROW {
-            assert_ne!(from(going).await, instance(third), "it knows better at once");
+            assert_ne!(from(going).await, instance(third), "a draining node stops assigning itself immediately");
         }
         let row = || async {
             let mut row = Vec::new();
@@ -123,8 +123,8 @@ async fn nobody_is_sent_to_a_node_that_hangs_drains_or_is_dead() {
             row
         };
         let others = |row: &Vec<_>| row.iter().all(|named| *named != instance(third));
-        eventually("others in a row", row, others).await;
-        assert_eq!(ready().await, 503, "and it was still there");
+        eventually("consecutive assignments of other nodes", row, others).await;
+        assert_eq!(ready().await, 503, "the draining node was still running");
     };
     let (status, ()) = tokio::join!(trio.nodes[third].terminate(), watching);
     assert!(status.success());
@@ -135,7 +135,7 @@ async fn nobody_is_sent_to_a_node_that_hangs_drains_or_is_dead() {
     until_it_never_names(&trio.nodes[leader], &instance(third)).await;
     trio.nodes[second].kill9();
     let alone = || ask(&trio.nodes[leader]);
-    let none = eventually("a node that can't serve", alone, |answer| answer.status == 503).await;
+    let none = eventually("a node that cannot serve", alone, |answer| answer.status == 503).await;
     none.assert_error(503, "NO_INSTANCE_AVAILABLE", Some("暂无可用实例"));
     assert_eq!(none.header("retry-after"), "1");
 }
@@ -144,7 +144,7 @@ async fn nobody_is_sent_to_a_node_that_hangs_drains_or_is_dead() {
 async fn a_node_that_is_full_is_not_named_and_a_lone_one_names_itself() {
     let full = Options::default().env("CONNECTIONS_MAX", "8").start().await;
     assert_eq!(named(&full).await, "node-1");
-    // Polling sessions hold no connection, so that there is one left to ask by.
+    // Polling sessions hold no TCP connection, which leaves one free for the request.
     let mut sessions = Vec::new();
     for _ in 0..8 {
         let id = crate::harness::guest(&full).await;
@@ -162,7 +162,7 @@ async fn a_node_that_is_full_is_not_named_and_a_lone_one_names_itself() {
     none.assert_error(503, "NO_INSTANCE_AVAILABLE", None);
 
     let alone = Server::with("CLUSTER_ENABLED", "false").start().await;
-    assert_eq!(named(&alone).await, "node-1", "out of cluster mode, too");
+    assert_eq!(named(&alone).await, "node-1", "also with cluster mode disabled");
 }
 
 #[tokio::test]
@@ -197,15 +197,15 @@ async fn a_client_that_asks_too_often_is_told_so_and_others_are_not() {
     assert_eq!(Http::get(&server, "/cluster/status").send().await.status, 200);
 }
 
-/// What the agent on this port says.
+/// Returns the agent's response on this port.
 async fn agent(port: u16) -> String {
     let mut text = String::new();
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("the agent listens");
-    stream.read_to_string(&mut text).await.expect("the agent says it in text");
+    stream.read_to_string(&mut text).await.expect("the response is text");
     text
 }
 
-/// The weight it gives its node.
+/// Parses the weight from an agent response.
 fn weight(said: &str) -> Option<u32> {
     said.strip_prefix("ready up ")?.strip_suffix("%\n")?.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! Who is banned is out on every node at once, and stays out in every outage.
+//! Bans take effect on every node immediately, and stay in effect during outages.
 
 use std::net::Ipv4Addr;
 
@@ -19,9 +19,9 @@ wherever_players_are_kept! {
     a_banned_player_loses_his_battle_and_may_do_nothing
 }
 
-/// What a client is told who is not let in.
+/// Returns the error with which a connection attempt is rejected.
 async fn refusal(dial: Dial) -> String {
-    dial.try_open().await.err().unwrap_or_else(|| "let in".to_owned())
+    dial.try_open().await.err().unwrap_or_else(|| "accepted".to_owned())
 }
 
 async fn rename(server: &Server, player: &str) -> Answer {
@@ -45,7 +45,7 @@ async fn a_banned_player_loses_his_battle_and_may_do_nothing(kept: Kept) {
     assert!(told.json()["message"].as_str().is_some_and(|text| text.contains("a bot")), "{told:?}");
     let shown = said(&operate(&server, &["player", "show", &ann]).await);
     assert!(shown.contains("is banned until") && shown.contains("a bot"), "{shown}");
-    assert!(shown.lines().all(|line| line != "is free"), "a reason is one line: {shown}");
+    assert!(shown.lines().all(|line| line != "is free"), "a reason is shown on one line: {shown}");
     let list = said(&operate(&server, &["ban", "list"]).await);
     assert!(list.contains(&ann) && !list.contains('\u{7}'), "{list}");
 
@@ -67,12 +67,12 @@ async fn a_ban_holds_on_every_node_also_on_one_that_is_left_alone() {
     assert!(!bob.client.is_closed());
     for node in &trio.nodes {
         let dialled = async || refusal(Dial::player(node, &ann.id)).await;
-        eventually("a refusal", dialled, |told| told == "BANNED").await;
+        eventually("a rejection", dialled, |told| told == "BANNED").await;
     }
     trio.nodes[0].kill9();
     trio.nodes[1].kill9();
     let dialled = async || refusal(Dial::player(&trio.nodes[2], &ann.id)).await;
-    eventually("a refusal without a majority", dialled, |told| told == "BANNED").await;
+    eventually("a rejection without a majority", dialled, |told| told == "BANNED").await;
     trio.nodes[2].kill9();
     for node in &mut trio.nodes {
         node.start_again();
@@ -154,7 +154,7 @@ async fn admins_ban_by_rest_and_a_ban_with_an_end_is_over_then() {
     assert_eq!(list["data"]["bans"][0]["playerId"], json!(ann), "{list}");
     assert_eq!(list["data"]["bans"][0]["by"], json!(format!("admin {admin}")));
     let dialled = async || refusal(Dial::player(&server, &ann)).await;
-    eventually("the end of the ban", dialled, |told| told == "let in").await;
+    eventually("the ban to expire", dialled, |told| told == "accepted").await;
     assert_eq!(ask(get, "", None).await.json()["data"]["bans"], json!([]));
 
     for (body, code) in [
@@ -171,7 +171,7 @@ async fn admins_ban_by_rest_and_a_ban_with_an_end_is_over_then() {
         ask(post.clone(), "", Some(json!({"network": format!("198.51.100.{last}")}))).await;
     }
     let listed = said(&operate(&server, &["ban", "list"]).await);
-    assert_eq!(listed.matches("198.51.100.").count(), 256, "more than one page");
+    assert_eq!(listed.matches("198.51.100.").count(), 256, "the list spans more than one page");
     let network = json!({"network": "192.0.2.0/24"});
     assert_eq!(ask(post, "", Some(network)).await.status, 200);
     let lifted = ask(delete, "?network=192.0.2.0%2F24", None).await.json();

@@ -1,6 +1,6 @@
-//! Battles as two clients live them, from the pairing to `roomClosed` (rows 13 to 20 and 22).
+//! Battles as seen by two clients, from the match to `roomClosed` (rows 13 to 20 and 22).
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
 use serde_json::{Value, json};
 
@@ -9,8 +9,8 @@ use crate::harness::knowledge::{assert_nothing_hidden_was_seen, assert_same_stor
 use crate::harness::socket::{Record, events};
 use crate::harness::{Duel, Fighter, Server, team};
 
-/// Each of these where whoever is cut off has lost, as in the existing server, and where he has a minute to come back:
-/// who stays must not notice the difference.
+/// Runs each test twice: with no grace period, so that a disconnected player loses as on the Node server, and with a
+/// one-minute grace period. Players that stay connected must see no difference.
 macro_rules! whatever_the_grace {
     ($($test:ident)*) => {
         mod without_grace {
@@ -43,7 +43,7 @@ whatever_the_grace! {
     a_bystander_and_another_session_of_a_player_hear_nothing_of_a_battle
 }
 
-/// Waits for `roomClosed` and checks its place: behind the one and only `BATTLE_END` (row 22).
+/// Waits for `roomClosed`, and asserts that it follows exactly one `BATTLE_END` (row 22).
 async fn assert_closed_properly(fighter: &Fighter, room: &str) {
     let closed = fighter.client.event("roomClosed").await;
     assert_eq!(*closed.arg(), json!({"roomId": room}));
@@ -75,7 +75,7 @@ async fn whole_battles_keep_every_promise_to_both_clients(server: Server) {
         for fighter in [&duel.a, &duel.b] {
             assert_closed_properly(fighter, &duel.room).await;
         }
-        let state = &a.last().expect("there was an end").state;
+        let state = &a.last().expect("the battle has messages").state;
         assert_eq!((&state["status"], &state["currentPhase"]), (&json!("Ended"), &json!("ENDED")));
         let alive =
             |player: usize| state["players"][player]["teamAlives"].as_u64().expect("a count");
@@ -101,7 +101,7 @@ async fn the_state_right_after_the_match_is_unstarted_with_a_hidden_bench(server
         let state = own.state().await;
         let head = (&state["status"], &state["currentPhase"], &state["currentTurn"]);
         assert_eq!(head, (&json!("Unstarted"), &json!("SELECTION_PHASE"), &json!(0)));
-        assert!(state.get("sequenceId").is_none(), "left out before the start");
+        assert!(state.get("sequenceId").is_none(), "omitted before the battle starts");
         let player = |id: &str| {
             state["players"].as_array().unwrap().iter().find(|p| p["id"] == id).unwrap().clone()
         };
@@ -111,7 +111,7 @@ async fn the_state_right_after_the_match_is_unstarted_with_a_hidden_bench(server
             (&team[0]["isUnknown"], &theirs["rage"], &theirs["maxRage"]),
             (&json!(false), &json!(20), &json!(100))
         );
-        assert_eq!(theirs["activePet"], team[0]["id"], "the starter shows");
+        assert_eq!(theirs["activePet"], team[0]["id"], "the starting pet is visible");
         for pet in &team[1..] {
             assert_eq!(*pet, unknown_pet(pet["id"].as_str().unwrap()));
         }
@@ -155,10 +155,10 @@ async fn nothing_happens_before_both_are_ready(server: Server) {
         fighter.client.settle().await;
         assert!(fighter.client.events("battleEvent").is_empty());
     }
-    // A seed client gives no callback.
+    // A legacy client sends no ack callback.
     duel.b.client.emit("ready", &[]).await;
     for fighter in [&duel.a, &duel.b] {
-        assert_eq!(fighter.message("BATTLE_START").await.sequence, 0, "numbers start at 0");
+        assert_eq!(fighter.message("BATTLE_START").await.sequence, 0, "sequence numbers start at 0");
         fighter.message("TURN_ACTION").await;
         fighter.assert_in_step().await;
     }
@@ -223,7 +223,7 @@ async fn choices_that_are_not_legal_are_refused(server: Server) {
     };
     let skill = |skill: &Value| json!({"type": "use-skill", "player": a.id, "skill": skill, "target": "opponent"});
     let switch = |pet: &Value| json!({"type": "switch-pet", "player": a.id, "pet": pet});
-    assert_eq!(refused(skill(&foes_skill)).await, "INVALID_SELECTION", "the foe's skill");
+    assert_eq!(refused(skill(&foes_skill)).await, "INVALID_SELECTION", "the opponent's skill");
     assert_eq!(
         refused(skill(&own["team"][1]["skills"][0]["id"])).await,
         "INVALID_SELECTION",
@@ -233,23 +233,23 @@ async fn choices_that_are_not_legal_are_refused(server: Server) {
     assert_eq!(
         refused(switch(&state["players"][1]["activePet"])).await,
         "INVALID_SELECTION",
-        "the foe's pet"
+        "the opponent's pet"
     );
     assert_eq!(
         refused(json!({"type": "do-nothing", "player": a.id})).await,
         "INVALID_SELECTION",
-        "there is a skill to use"
+        "a skill is available"
     );
     assert_eq!(refused(skill(&json!("AAAAAAAAAAAAAAAAAAAAA"))).await, "Unknown skill");
     assert_eq!(refused(switch(&json!("AAAAAAAAAAAAAAAAAAAAA"))).await, "Unknown pet");
 
     let mut foreign = legal.clone();
     foreign["player"] = json!(duel.b.id);
-    assert_eq!(refused(foreign).await, "INVALID_SELECTION_DATA", "a choice for the foe");
+    assert_eq!(refused(foreign).await, "INVALID_SELECTION_DATA", "a choice for the opponent");
     let mut extra = legal.clone();
     extra["extra"] = json!(1);
-    assert_eq!(refused(extra).await, "INVALID_SELECTION_DATA", "objects are strict");
-    // Nothing of this counted as a choice.
+    assert_eq!(refused(extra).await, "INVALID_SELECTION_DATA", "unknown fields are rejected");
+    // None of these counted as a choice.
     assert_eq!(duel.b.client.events("battleEvent").len(), a.client.events("battleEvent").len());
     let mut other_target = legal;
     other_target["target"] = json!("self");
@@ -308,7 +308,7 @@ async fn an_ended_battle_can_be_looked_at_for_a_while_and_then_is_gone(server: S
         (&gone["code"], &gone["details"]),
         (&json!("GET_STATE_ERROR"), &json!("BATTLE_NOT_FOUND"))
     );
-    assert_eq!(late().await, too_late, "a page may still have the end to show");
+    assert_eq!(late().await, too_late, "a client may still be displaying the end of the battle");
     assert_eq!(duel.a.client.ok("getServerState", &[]).await["rooms"], 0);
 }
 
@@ -327,7 +327,7 @@ async fn the_same_two_clients_can_fight_again_at_once(server: Server) {
         .client
         .event_where("matchSuccess", |found| found.arg()["data"]["roomId"] != json!(duel.room))
         .await;
-    // The new battle is preferred although the old one can still be looked at.
+    // The new battle takes precedence, although the old one is still readable.
     for fighter in [&duel.a, &duel.b] {
         fighter
             .client
@@ -338,14 +338,14 @@ async fn the_same_two_clients_can_fight_again_at_once(server: Server) {
             .await;
         assert_eq!(fighter.state().await["status"], "Unstarted");
     }
-    // No `roomClosed` comes between the second match and the second end: it would end the new battle.
+    // No `roomClosed` may arrive between the second match and its end, because the client would close the new battle.
     duel.a.client.settle().await;
     let records = duel.a.client.records();
     let last_match =
         records.iter().rposition(|r| matches!(r, Record::Event(e) if e.name == "matchSuccess"));
     let last_closed =
         records.iter().rposition(|r| matches!(r, Record::Event(e) if e.name == "roomClosed"));
-    assert!(last_closed < last_match, "a late roomClosed kills a client's next battle");
+    assert!(last_closed < last_match, "a late roomClosed would close the client's next battle");
 }
 
 async fn a_bystander_and_another_session_of_a_player_hear_nothing_of_a_battle(server: Server) {

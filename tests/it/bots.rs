@@ -1,4 +1,4 @@
-//! Players that a node brings itself, for whoever waits alone.
+//! Bots that a node provides as opponents for players who are waiting alone.
 
 use crate::harness::cluster::Trio;
 use crate::harness::{Fighter, Server, eventually};
@@ -7,7 +7,7 @@ use crate::metrics::scrape;
 #[tokio::test]
 async fn who_waits_alone_is_sent_a_bot_that_plays_to_the_end() {
     let server = Server::with("BOTS", "1").env("BOTS_AFTER", "0").start().await;
-    // The second one meets the same bot.
+    // The second player is matched with the same bot.
     for _ in 0..2 {
         let ann = Fighter::new(&server, 0).await;
         ann.join().await;
@@ -15,7 +15,7 @@ async fn who_waits_alone_is_sent_a_bot_that_plays_to_the_end() {
         ann.client.ok("ready", &[]).await;
         let asked = ann.wait_until_asked(-1).await;
         ann.attack().await;
-        // The bot has chosen, too.
+        // The turn ends, so the bot has also chosen.
         ann.message_after(asked, "TURN_END").await;
         ann.submit(&ann.surrender()).await;
         ann.client.event("roomClosed").await;

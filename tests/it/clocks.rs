@@ -1,4 +1,4 @@
-//! Clocks and animations (contract 5.8, 3.5.9; row 21). Limits are made small, so no test waits long.
+//! Battle clocks and animations (contract 5.8, 3.5.9; row 21). The limits are set low to keep the tests short.
 
 mod outage;
 mod standstill;
@@ -82,7 +82,7 @@ async fn timers_tell_who_is_thinking() {
     assert_eq!(
         duel.a.client.ok("getPlayerTimerState", &[json!({})]).await["playerId"],
         json!(duel.a.id),
-        "else the caller"
+        "defaults to the caller"
     );
     let nobody = json!({"playerId": "AAAAAAAAAAAAAAAAAAAAA"});
     assert_eq!(duel.a.client.ok("getPlayerTimerState", &[nobody]).await, Value::Null);
@@ -90,11 +90,11 @@ async fn timers_tell_who_is_thinking() {
     let began = turn_left(&timer(&duel.b).await);
     assert!(began > 0.0 && began <= 30.0);
     let thinking =
-        eventually("passing time", || timer(&duel.b), |now| turn_left(now) < began - 0.3).await;
+        eventually("the clock to advance", || timer(&duel.b), |now| turn_left(now) < began - 0.3).await;
     let (turn, total) = (turn_left(&thinking), thinking["remainingTotalTime"].as_f64().unwrap());
     assert!((30.0 - turn - (1500.0 - total)).abs() < 0.05, "both clocks run together: {thinking}");
     let waiting = timer(&duel.a).await;
-    assert!(turn_left(&waiting) > turn, "A's clock stands still: {waiting}");
+    assert!(turn_left(&waiting) > turn, "A's clock is paused: {waiting}");
 }
 
 #[tokio::test]
@@ -111,7 +111,7 @@ async fn no_clock_advances_while_an_animation_is_played() {
         now["lastUpdateTime"].as_u64().unwrap() - stood["lastUpdateTime"].as_u64().unwrap()
     };
     let later =
-        eventually("a second on the wall", || timer(&duel.b), |now| passed(now) > 1_000).await;
+        eventually("a second of wall time", || timer(&duel.b), |now| passed(now) > 1_000).await;
     assert!((turn_left(&later) - turn_left(&stood)).abs() < 0.001, "{stood} {later}");
 
     duel.b.client.emit("endAnimation", &[json!({"animationId": "AAAAAAAAAAAAAAAAAAAAA"})]).await;
@@ -144,14 +144,14 @@ async fn a_turn_does_not_time_out_while_an_animation_is_played() {
     let id = duel.a.client.ok("startAnimation", &[animation]).await;
     let before = timer(&duel.a).await["lastUpdateTime"].as_u64().unwrap();
     eventually(
-        "twice the turn's time",
+        "twice the turn time limit",
         || timer(&duel.a),
         |now| now["lastUpdateTime"].as_u64().unwrap() > before + 2_000,
     )
     .await;
     assert!(
         messages(&duel.a.client).iter().all(|m| m.kind != "TURN_START"),
-        "the turn ran out during an animation"
+        "the turn timed out during an animation"
     );
     duel.a.client.emit("endAnimation", &[json!({"animationId": id})]).await;
     duel.a.message("TURN_START").await;

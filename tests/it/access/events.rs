@@ -1,4 +1,5 @@
-//! Each event that the server's document lists: who is heard at all, and what he gets of other people's room and battle.
+//! Access to each event in the server's AsyncAPI document: which callers can connect, and what they can do in other
+//! players' rooms and battles.
 
 use serde_json::{Value, json};
 
@@ -12,7 +13,7 @@ async fn events(server: &Server) -> Vec<String> {
     received.map(|(name, _)| name.clone()).collect()
 }
 
-/// Whether he is let in as whom he asks about. If not, he sends the event all the same, and must get no answer to it.
+/// Whether the caller can connect as its subject. If not, the event is sent anyway and must get no ack.
 async fn is_let_in(server: &Server, caller: &Caller, event: &str) -> bool {
     let knock = format!("40{}", json!({"token": caller.token()}));
     let mut raw = Raw::open(server, &caller.about).await;
@@ -46,13 +47,13 @@ async fn no_event_is_heard_of_whom_the_handshake_refuses() {
     table.assert_on_page();
 }
 
-/// How far a private room must be for an event to make sense.
+/// The state that a private room must be in for an event to apply.
 #[derive(Clone, Copy, PartialEq)]
 enum Stage {
-    /// Its second player has given up his seat, and watches.
+    /// The second player has switched to spectating, so a seat is free.
     HasSeat,
     Waits,
-    /// The same, for a battle between browsers.
+    /// Waiting, in peer-to-peer battle mode.
     Signals,
     Fights,
 }
@@ -67,7 +68,7 @@ fn stage(event: &str) -> Stage {
     }
 }
 
-/// A private room with its people.
+/// A private room and its members.
 struct Room {
     host: Fighter,
     player: Fighter,
@@ -103,7 +104,8 @@ impl Room {
         who.client.ok(event, self.payload(event, &who.id).as_slice()).await
     }
 
-    /// A good one. What names a player names the host, or somebody else than who sends it.
+    /// Returns a valid payload for the event. A payload that names a player names the host, or a player other than the
+    /// sender.
     fn payload(&self, event: &str, sender: &str) -> Option<Value> {
         let Self { host, player, .. } = self;
         let other = if sender == player.id { &host.id } else { &player.id };
@@ -136,7 +138,7 @@ impl Room {
         })
     }
 
-    /// Whether this sender gets what the event is for.
+    /// Whether the event has its intended effect for this sender.
     async fn gives(&self, event: &str, sender: &str, client: &Client) -> bool {
         if matches!(event, "endAnimation" | "reportAnimationEnd") {
             return self.lets_clocks_run(event, client).await;
@@ -149,16 +151,16 @@ impl Room {
         ack["status"] != "ERROR" && !nothing.contains(&ack["data"])
     }
 
-    /// The end of an animation has no answer: it is seen on the clock.
+    /// Ending an animation has no ack, so check its effect on the clock.
     async fn lets_clocks_run(&self, event: &str, client: &Client) -> bool {
         let runs = async || {
-            // Its answer comes behind all that the battle has told before.
+            // This ack arrives after all earlier battle events.
             self.does(&self.host, "getPlayerTimerState").await;
-            let told = self.host.client.events("timerSnapshot").pop().expect("he has a clock");
+            let told = self.host.client.events("timerSnapshot").pop().expect("the host has a clock");
             told.arg()["snapshots"][0]["hasActiveAnimations"] == false
         };
         let end = [json!({"animationId": self.does(&self.host, "startAnimation").await})];
-        assert!(!runs().await, "an animation holds the clock");
+        assert!(!runs().await, "an animation pauses the clock");
         client.emit(event, &end).await;
         client.settle().await;
         let has_ended = runs().await;
@@ -197,7 +199,7 @@ async fn each_event_gives_of_a_room_what_its_page_says() {
             anybody |= gets;
             is_changed = gets && stage(&event) != Stage::Fights;
         }
-        assert!(anybody, "{event} needs a payload or a stage here");
+        assert!(anybody, "{event} needs a payload or a stage in this test");
     }
     table.assert_on_page();
 }

@@ -1,4 +1,4 @@
-//! Each thing that the console or a command can ask for, at the console's address and at the socket in the data folder.
+//! Access to each operator route, through the console API and through the control socket in the data directory.
 
 use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
@@ -13,7 +13,8 @@ use crate::harness::Http;
 
 const NOBODY: u32 = 65_534;
 
-/// No document lists them, so they are read where they are made: each `.route("/v1/…", method(…))` below this folder.
+/// Collects the operator routes. No API document lists them, so this scans the sources under the directory for
+/// `.route("/v1/…", method(…))`.
 fn routes(folder: &Path, found: &mut BTreeSet<(String, String)>) {
     for entry in fs::read_dir(folder).expect("read the sources") {
         let path = entry.expect("an entry").path();
@@ -31,7 +32,7 @@ fn routes(folder: &Path, found: &mut BTreeSet<(String, String)>) {
     }
 }
 
-/// Whether a request came to its route, which may still find fault with what it says.
+/// Whether a request reached its handler, which may still have rejected its content.
 fn is_heard(status: u16, body: &[u8]) -> bool {
     let text = String::from_utf8_lossy(body);
     let has_no_route =
@@ -55,9 +56,9 @@ async fn is_heard_at(socket: &Path, method: &str, path: &str, user: Option<u32>)
 async fn each_action_and_command_is_heard_of_whom_its_page_says() {
     let Cast { server, callers, _relay } = Cast::start().await;
     let socket = server.folder().join("control.sock");
-    // Also where somebody has opened all permissions.
+    // Other users must be rejected even if the file permissions allow everything.
     for path in [server.folder(), &socket] {
-        fs::set_permissions(path, Permissions::from_mode(0o777)).expect("it is ours");
+        fs::set_permissions(path, Permissions::from_mode(0o777)).expect("the test owns the path");
     }
     let mut found = BTreeSet::new();
     routes(&Path::new(env!("CARGO_MANIFEST_DIR")).join("src"), &mut found);
@@ -67,7 +68,7 @@ async fn each_action_and_command_is_heard_of_whom_its_page_says() {
     let names = callers.iter().map(|caller| caller.name);
     let mut table = Table::of("Action", names.chain(["other user", "node's user"]));
     for (route, method) in &found {
-        // There is no such player, room or node, so nothing is done to one.
+        // This id matches no player, room or node, so the requests change nothing.
         let path = route.replace("{id}", "99").replace("{player}", "99");
         for caller in &callers {
             let by: Method = method.parse().expect("a method");
@@ -75,7 +76,7 @@ async fn each_action_and_command_is_heard_of_whom_its_page_says() {
             let answer = answer.send().await;
             table.note(route, method, is_heard(answer.status.as_u16(), &answer.body));
         }
-        // Only root can be somebody else.
+        // Only root can run as another user.
         let is_root = rustix::process::geteuid().is_root();
         table.note(
             route,

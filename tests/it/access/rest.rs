@@ -1,4 +1,4 @@
-//! Each route of the REST API, as the server itself lists them.
+//! Access to each REST route in the server's OpenAPI document.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ async fn each_route_lets_in_whom_its_page_says() {
     let document: Value = Http::get(&server, "/api-docs.json").send().await.json();
     let paths = document["paths"].as_object().expect("the document has paths");
     let mut table = Table::of("Route", callers.iter().map(|caller| caller.name));
-    // Some make a guest of a registered player, or nobody, if he wants it himself: they are the last ones to be tried.
+    // Try the routes that unbind or erase the caller's own account last.
     let mut paths: Vec<_> = paths.iter().collect();
     paths.sort_by_key(|(path, _)| (path.ends_with("/data"), path.ends_with("/unbind")));
     for (path, operations) in paths {

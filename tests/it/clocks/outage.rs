@@ -1,4 +1,4 @@
-//! Clocks over the loss of nodes: none runs twice, none stops, and outages cost no player time.
+//! Battle clocks across node failures: no time is counted twice, no clock stops, and outages cost players no time.
 
 use std::time::Duration;
 
@@ -9,16 +9,16 @@ use super::{timer, turn_left};
 use crate::harness::cluster::Trio;
 use crate::harness::{Duel, Fighter, Server, eventually};
 
-/// Longer than what is checked to stand still meanwhile.
+/// Length of the outage, which exceeds the timers that must not expire during it.
 const OUTAGE: Duration = Duration::from_secs(11);
-/// What a clock may lose beyond the time in which nodes ran, seconds.
+/// Time in seconds that a clock may lose beyond the time for which the nodes were running.
 const SLACK: f64 = 1.0;
 
 fn total_left(timer: &Value) -> f64 {
     timer["remainingTotalTime"].as_f64().expect("seconds")
 }
 
-/// Players at the two nodes that follow the leader.
+/// Starts a battle between players on the two followers. Also returns the leader's index.
 async fn duel_beside_the_leader(trio: &Trio) -> (Duel, usize) {
     let leader = trio.leader(0).await;
     let a = Fighter::new(&trio.nodes[(leader + 1) % 3], 0).await;
@@ -34,7 +34,7 @@ async fn clocks_run_on_once_through_the_death_of_the_leader() {
     let (duel, leader) = duel_beside_the_leader(&trio).await;
     let (before, since) = (timer(&duel.a).await, Instant::now());
     trio.nodes[leader].kill9();
-    // An input that needs the next leader.
+    // This input needs a new leader.
     duel.b.attack().await;
     let after = timer(&duel.a).await;
     let passed = since.elapsed().as_secs_f64();
@@ -64,7 +64,7 @@ async fn an_animation_holds_the_clocks_through_the_death_of_the_leader_and_ends_
 
 #[tokio::test]
 async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_nor_of_a_grace() {
-    // The grace and the animation are shorter than start, outage and return together.
+    // The grace period and the animation are shorter than startup, outage and reconnection together.
     let grace = |_, options: crate::harness::process::Options| {
         options.env("DISCONNECT_GRACE_PERIOD_TTL", "10")
     };
@@ -77,10 +77,10 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     let animation = json!({"source": "skill_x", "expectedDuration": 5_000, "ownerId": duel.a.id});
     duel.a.client.ok("startAnimation", &[animation]).await;
     let since = Instant::now();
-    // Starting and asking take what a busy machine makes of them.
+    // Startup and requests can take any time on a busy host.
     let fair = || -0.1..since.elapsed().saturating_sub(OUTAGE).as_secs_f64() + SLACK;
     let held = timer(&duel.b).await;
-    // A of the first battle is away when all stops.
+    // Player A of the first battle is disconnected when the cluster stops.
     let node = &trio.nodes[0];
     let elsewhere =
         std::mem::replace(&mut duel.a.client, crate::harness::connected_guest(node).await.1);
@@ -89,7 +89,7 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     let before = timer(&running.a).await;
 
     trio.nodes.iter_mut().for_each(Server::kill9);
-    // The time itself is what is tested: nothing that happens could be waited for.
+    // Sleep, because the passing of time is what is being tested.
     sleep(OUTAGE).await;
     trio.restart_dead().await;
     running.a.reconnect(&trio.nodes[2]).await;
@@ -108,12 +108,12 @@ async fn a_full_stop_costs_no_player_time_neither_on_clocks_nor_of_an_animation_
     duel.b.reconnect(&trio.nodes[1]).await;
     duel.a.reconnect(&trio.nodes[2]).await;
     let state = duel.a.client.event("battleReconnect").await.arg()["fullBattleState"].clone();
-    assert_eq!(state["status"], "On", "his grace did not run out meanwhile");
+    assert_eq!(state["status"], "On", "A's grace period did not expire during the outage");
     let now = timer(&duel.b).await;
     let lost = turn_left(&held) - turn_left(&now);
-    assert!(fair().contains(&lost), "held by the animation, then at most running: {held} {now}");
+    assert!(fair().contains(&lost), "paused by the animation, then running at most since the restart: {held} {now}");
     eventually(
-        "a clock that runs again",
+        "the clock to resume",
         || timer(&duel.b),
         |now| turn_left(now) < turn_left(&held) - 0.3,
     )

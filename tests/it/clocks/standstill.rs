@@ -1,4 +1,4 @@
-//! Hosts that stand still, as a paused container or a machine that is moved does: that costs no player time.
+//! A paused host, such as a paused container or a migrating VM, costs players no time.
 
 use std::time::Duration;
 
@@ -9,10 +9,10 @@ use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
 use crate::harness::{Duel, Fighter, Server, eventually};
 
-/// Longer than a turn and a grace.
+/// Length of the pause, which exceeds the turn limit and the grace period.
 const STANDSTILL: Duration = Duration::from_secs(8);
 const LIMIT: &str = "6";
-/// What a pause and what surrounds it may add to a clock that runs.
+/// Time in seconds that a running clock may lose around a pause.
 const SLACK: f64 = 3.0;
 
 fn hasty(options: Options) -> Options {
@@ -22,7 +22,7 @@ fn hasty(options: Options) -> Options {
 async fn stands_still(nodes: &[Server], duel: &Duel) {
     let before = turn_left(&timer(&duel.a).await);
     nodes.iter().for_each(Server::pause);
-    // The time itself is what is tested: nothing that happens could be waited for.
+    // Sleep, because the passing of time is what is being tested.
     sleep(STANDSTILL).await;
     nodes.iter().for_each(Server::unpause);
     let after = turn_left(&timer(&duel.a).await);
@@ -45,8 +45,8 @@ async fn a_cluster_that_stood_still_takes_no_players_time_and_misses_no_node() {
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     stands_still(&trio.nodes, &duel).await;
-    let gone = trio.nodes.iter().any(|node| node.says("a node was silent and is counted out"));
-    assert!(!gone, "nobody was silent while nobody could hear");
+    let gone = trio.nodes.iter().any(|node| node.says("marked an unresponsive node dead"));
+    assert!(!gone, "no node may be marked dead while all were paused");
 }
 
 #[tokio::test]
@@ -63,6 +63,6 @@ async fn time_without_a_majority_is_no_players_time() {
     sleep(STANDSTILL).await;
     others().for_each(Server::unpause);
     let after = || async { turn_left(&timer(&duel.a).await) };
-    let after = eventually("an answer", after, |_| true).await;
+    let after = eventually("a response", after, |_| true).await;
     assert!((-0.1..SLACK).contains(&(before - after)), "from {before} to {after}");
 }
