@@ -1,8 +1,9 @@
-//! The bytes of what this crate stores and sends, as released: they must decode for ever.
+//! Golden tests for the released encodings of everything that this crate stores and sends. They must remain decodable
+//! forever.
 //!
-//! `testdata/bytes-1.txt` has a line for each. A line never changes once its version is released; new ones come
-//! at the end. `UPDATE_GOLDENFILES=1` writes those of a version that is still in the making. What a batch of
-//! proposals looks like inside, the machine's own golden files say.
+//! `testdata/bytes-1.txt` has one line per encoding. A line never changes once its version is released, and new lines
+//! are appended. `UPDATE_GOLDENFILES=1` writes those of an unreleased version. The contents of a batch of proposals are
+//! covered by the state machine's own golden files.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -131,7 +132,7 @@ fn responses() -> Vec<(&'static str, Response)> {
     ]
 }
 
-/// The bytes of each, by name.
+/// Returns the name and encoding of each value.
 fn all() -> Vec<(String, Vec<u8>)> {
     let mut all: Vec<(String, Vec<u8>)> = Vec::new();
     for (name, entry) in ["blank", "batch", "membership"].into_iter().zip(entries()) {
@@ -183,7 +184,7 @@ fn what_is_stored_and_sent_keeps_its_bytes_and_decodes_to_the_same() {
                 assert_eq!(meta, self::meta());
                 codec::encode_snapshot_meta(&meta)
             }
-            // Behind its magic and length.
+            // Skip the magic and the length.
             "checkpoint" => codec::decode::<Head>(&bytes[12..]).unwrap().encode(),
             "card" => handshake::card_again(&bytes),
             "request" => Request::decode(&bytes).unwrap().encode().unwrap(),

@@ -1,7 +1,7 @@
-//! What a node stands on: connections to its peers, and the clocks.
+//! A node's environment: its connections to peers, and its clocks.
 //!
-//! Consensus asks here and nowhere else, so that it can stand on something else than sockets and the
-//! system's time: a simulation gives it both, and every decision in between is the code that runs in earnest.
+//! The Raft code only accesses the network and the time through this module. A simulation can therefore replace both,
+//! and still run the same logic as production.
 
 #[cfg(feature = "simulation")]
 use std::cell::Cell;
@@ -15,31 +15,31 @@ use socket2::{SockRef, TcpKeepalive};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 
-/// Bytes to a peer and back, in order.
+/// An ordered, bidirectional byte stream to a peer.
 pub trait Duplex: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Duplex for T {}
 
-/// One connection.
+/// A connection to a peer.
 pub type Stream = Box<dyn Duplex>;
 
-/// The way to peers.
+/// Opens connections to peers.
 pub trait Net: Send + Sync {
-    /// Connects to whoever listens at this address. *Refused* means that nobody does.
+    /// Connects to an address. A *connection refused* error means that no process is listening there.
     fn connect<'a>(&'a self, address: &'a str) -> BoxFuture<'a, io::Result<Stream>>;
 }
 
-/// Where peers come in.
+/// Accepts connections from peers.
 pub trait Listener: Send {
-    /// The next connection. Dropping the future loses none.
+    /// Accepts the next connection. The future is cancel-safe.
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Stream>>;
 }
 
-/// Real sockets.
+/// TCP implementation of the network.
 pub(crate) struct Tcp;
 
 impl Tcp {
-    /// Listens, or takes over a listener that is bound already.
+    /// Binds a listener, or uses one that is already bound.
     pub(crate) fn listen(
         bind: SocketAddr,
         bound: Option<&std::net::TcpListener>,
@@ -68,7 +68,7 @@ impl Listener for TcpListener {
     fn accept(&mut self) -> BoxFuture<'_, io::Result<Stream>> {
         Box::pin(async move {
             let (stream, _) = TcpListener::accept(self).await?;
-            // Fails where the caller is gone already, which the handshake will notice.
+            // This fails if the peer has already disconnected, which the handshake will detect.
             let _ = stream.set_nodelay(true);
             notice_its_end(&stream);
             Ok(Box::new(stream) as Stream)
@@ -76,28 +76,29 @@ impl Listener for TcpListener {
     }
 }
 
-/// Silence on a connection before the kernel asks whether the other end is still there.
+/// Idle time before the first TCP keep-alive probe.
 const ASK_AFTER: Duration = Duration::from_secs(10);
-/// Pause before it asks again, and how often it does.
+/// Interval between keep-alive probes, and their number.
 const ASK_AGAIN: Duration = Duration::from_secs(5);
 const ASK_TIMES: u32 = 3;
 
-/// Has the kernel end a connection whose other end has vanished without closing it: a machine without power, a
-/// firewall that has forgotten it.
+/// Makes the kernel close a connection whose peer has disappeared without closing it, for example after a power loss or
+/// when a firewall drops its state.
 fn notice_its_end(stream: &TcpStream) {
     let socket = SockRef::from(stream);
     let asking = TcpKeepalive::new().with_time(ASK_AFTER).with_interval(ASK_AGAIN);
     let set = socket.set_tcp_keepalive(&asking.with_retries(ASK_TIMES));
-    // Where something is on its way the kernel does not ask, and gives up after a quarter of an hour.
+    // With unacknowledged data, the kernel sends no keep-alive probes and by default only gives up after about 15
+    // minutes.
     #[cfg(target_os = "linux")]
     let set =
         set.and_then(|()| socket.set_tcp_user_timeout(Some(ASK_AFTER + ASK_AGAIN * ASK_TIMES)));
     if let Err(error) = set {
-        tracing::debug!(%error, "a peer's end will be noticed late");
+        tracing::debug!(%error, "failed to enable TCP keep-alive; a dead peer will be detected late");
     }
 }
 
-/// The monotonic clock, which is the one of the runtime's timers.
+/// Returns the time of the monotonic clock that the runtime's timers use.
 pub(crate) fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
@@ -107,13 +108,13 @@ thread_local! {
     static WALL: Cell<Option<fn() -> WallTime>> = const { Cell::new(None) };
 }
 
-/// Sets the wall clock of this thread's nodes.
+/// Sets the wall clock for the nodes on this thread.
 #[cfg(feature = "simulation")]
 pub fn set_wall(wall: fn() -> WallTime) {
     WALL.set(Some(wall));
 }
 
-/// The wall clock, which decides nothing.
+/// Returns the wall-clock time, which is never used for decisions.
 pub(crate) fn wall() -> WallTime {
     #[cfg(feature = "simulation")]
     if let Some(simulated) = WALL.get() {

@@ -1,8 +1,9 @@
-//! Log lines of a trouble that may last: one when it begins, one every so often while it lasts, and one when it is over,
-//! however often it is met meanwhile. A trouble that comes and goes, or that has another reason each time, is told of ever
-//! more seldom.
+//! Rate-limited logging of ongoing error conditions: one line when a condition starts, occasional lines while it lasts,
+//! and one when it ends, however often it occurs. A condition that flaps, or whose reason keeps changing, is logged
+//! with exponential backoff.
 //!
-//! Whoever logs decides on the words. Where nobody knows when it is over, [`seldom!`](crate::seldom) is all that is needed.
+//! The caller writes the log lines. If the end of a condition cannot be detected, [`seldom!`](crate::seldom) is
+//! sufficient.
 
 use std::fmt::{self, Display, Write};
 use std::hash::{DefaultHasher, Hasher};
@@ -11,51 +12,51 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-/// A trouble that lasts is told of again after this, at first; the pause doubles each time, up to the last one. One that
-/// was not met for so long is over, whether or not somebody has said so.
+/// Initial and maximum interval between log lines for an ongoing condition. The interval doubles each time. A condition
+/// that has not occurred for the initial interval is considered over, even if its end was not reported.
 const WHILE_IT_LASTS: Duration = Duration::from_secs(60);
 const WHILE_IT_LASTS_MAX: Duration = Duration::from_secs(3_600);
-/// The same of one that was over and is back, or has another reason.
+/// Initial and maximum interval for a condition that has ended and recurs, or whose reason has changed.
 const WHEN_IT_IS_BACK: Duration = Duration::from_secs(1);
 const WHEN_IT_IS_BACK_MAX: Duration = Duration::from_secs(60);
 
-/// See the module's text.
+/// Decides when to log an ongoing error condition.
 #[derive(Debug, Default)]
 pub struct Lasting(Mutex<Option<Told>>);
 
-/// What the log knows.
+/// Logging state of a condition.
 #[derive(Debug)]
 struct Told {
-    /// When it was told of last.
+    /// Time of the last log line.
     at: Instant,
     met_at: Instant,
-    /// How often it was met since.
+    /// Number of occurrences since then.
     times: u64,
-    /// The reason that was told, hashed, if the log says that it lasts.
+    /// Hash of the logged reason, or `None` if the condition has ended since it was logged.
     lasts: Option<u64>,
-    /// When it is told of again while it lasts, and if it comes back.
+    /// Current intervals for an ongoing and for a recurring condition.
     pauses: [Duration; 2],
 }
 
 impl Lasting {
-    /// No trouble so far.
+    /// Creates a tracker for a condition that has not occurred.
     pub const fn new() -> Self {
         Self(Mutex::new(None))
     }
 
-    /// It is met, for this reason. Gives how often it was since the last line if it is time for another one.
+    /// Records an occurrence. If a log line is due, returns the number of occurrences since the last one.
     pub fn met(&self, why: &dyn Display) -> Option<u64> {
         self.met_at(why, Instant::now())
     }
 
-    /// It is not there. Says whether the log should be told so.
+    /// Records that the condition has ended. Returns whether that should be logged.
     pub fn over(&self) -> bool {
         self.0.lock().as_mut().is_some_and(|told| told.lasts.take().is_some())
     }
 
     fn met_at(&self, why: &dyn Display, now: Instant) -> Option<u64> {
         let mut reason = Reason::default();
-        // What can't be written has no reason.
+        // A formatting error just leaves the reason empty.
         let _ = write!(reason, "{why}");
         let reason = Some(reason.0.finish());
         let mut known = self.0.lock();
@@ -78,7 +79,7 @@ impl Lasting {
     }
 }
 
-/// A text that is only compared.
+/// Hashes formatted text, so that reasons can be compared without storing them.
 #[derive(Default)]
 struct Reason(DefaultHasher);
 
@@ -89,8 +90,8 @@ impl Write for Reason {
     }
 }
 
-/// Writes a line of this level, unless the same was just written at this place: `seldom!(warn, error; %error, "text")`.
-/// How often it was met since the last line stands in `times`.
+/// Logs at the given level, unless this call site has recently logged the same reason: `seldom!(warn, error; %error,
+/// "text")`. The field `times` holds the number of occurrences since the previous line.
 #[macro_export]
 macro_rules! seldom {
     ($level:ident, $why:expr; $($line:tt)+) => {{
@@ -105,13 +106,13 @@ macro_rules! seldom {
 mod tests {
     use super::*;
 
-    /// Lines within ten minutes in which it is met forty times a second.
+    /// Returns the number of log lines for a condition that occurs 40 times a second for ten minutes.
     fn lines(why: impl Fn(u32) -> u32, goes_each_time: bool) -> usize {
         let (trouble, began) = (Lasting::new(), Instant::now());
         let lines = (0..600 * 40).filter(|at| {
             let told = trouble.met_at(&why(*at), began + Duration::from_millis(25) * *at).is_some();
             let over = goes_each_time && trouble.over();
-            assert!(!over || told, "an end is told of only where the beginning was");
+            assert!(!over || told, "an end is only logged if the start was");
             told
         });
         lines.count()
@@ -119,9 +120,9 @@ mod tests {
 
     #[test]
     fn a_trouble_that_is_met_forty_times_a_second_is_told_of_a_few_times() {
-        assert_eq!(lines(|_| 0, false), 4, "at once, after 1, 3 and 7 minutes");
-        assert!((10..20).contains(&lines(|_| 0, true)), "where it comes and goes");
-        assert!((10..20).contains(&lines(|at| at, false)), "with another reason each time");
+        assert_eq!(lines(|_| 0, false), 4, "immediately, and after 1, 3 and 7 minutes");
+        assert!((10..20).contains(&lines(|_| 0, true)), "for a flapping condition");
+        assert!((10..20).contains(&lines(|at| at, false)), "with a different reason each time");
     }
 
     #[test]
@@ -129,10 +130,10 @@ mod tests {
         let (trouble, began) = (Lasting::new(), Instant::now());
         assert!(!trouble.over());
         assert_eq!(trouble.met_at(&"a", began), Some(1));
-        assert_eq!(trouble.met_at(&"a", began + WHEN_IT_IS_BACK), None, "it lasts");
+        assert_eq!(trouble.met_at(&"a", began + WHEN_IT_IS_BACK), None, "the condition is ongoing");
         assert!(trouble.over() && !trouble.over());
-        assert_eq!(trouble.met_at(&"a", began + WHEN_IT_IS_BACK * 2), Some(2), "it is back");
-        assert_eq!(trouble.met_at(&"b", began + WHEN_IT_IS_BACK * 4), Some(1), "another reason");
+        assert_eq!(trouble.met_at(&"a", began + WHEN_IT_IS_BACK * 2), Some(2), "the condition has recurred");
+        assert_eq!(trouble.met_at(&"b", began + WHEN_IT_IS_BACK * 4), Some(1), "the reason has changed");
         assert!(trouble.over());
         assert_eq!(trouble.met_at(&"b", began + WHILE_IT_LASTS * 2), Some(1));
     }

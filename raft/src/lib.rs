@@ -1,42 +1,42 @@
-//! Consensus: an intent becomes a fact on every node, once.
+//! Raft consensus: each command is applied exactly once on every node.
 //!
-//! The path of a command, all of it in this crate:
+//! A command takes this path, entirely within this crate:
 //!
-//! 1. [`Cluster::submit`] gives it a place in a bounded queue (`consensus/batcher.rs`); a full queue says *busy*.
-//! 2. While one entry is under way the next one gathers: whatever is waiting when the way is free
-//!    becomes one log entry, stamped with log time, wall time and a seed. One append, one `fsync`,
-//!    one round of replication serve all of it.
-//! 3. openraft appends, replicates and commits the entry (`disk/log.rs`, on the crate `storage`).
-//! 4. The applier thread feeds it to the machine (`state/applier.rs`), publishes the effects in log order
-//!    (`state/feed.rs`), and then answers whoever waits for one of its requests (`state/requests.rs`).
+//! 1. [`Cluster::submit`] adds it to a bounded queue (`consensus/batcher.rs`). If the queue is full, the result is
+//!    *busy*.
+//! 2. While one entry is in flight, the next batch accumulates. All waiting commands then become one Raft log entry,
+//!    stamped with log time, wall time and a seed. They share one append, one `fsync` and one round of replication.
+//! 3. openraft appends, replicates and commits the entry (`disk/log.rs`, built on the `storage` crate).
+//! 4. The applier thread applies it to the state machine (`state/applier.rs`), publishes the effects in log order
+//!    (`state/feed.rs`), and then replies to the waiting requests (`state/requests.rs`).
 //!
-//! So nothing is answered before it is committed and applied *here*, and a local read stamped with
-//! index `i` ([`Cluster::read`]) sees exactly the effects of the entries up to `i` — no more, no less,
-//! because an entry is applied and published under one lock.
+//! A request therefore only gets its reply once it is committed and applied on *this* node. A local read stamped with
+//! index `i` ([`Cluster::read`]) sees exactly the effects of the entries up to `i`, because an entry is applied and
+//! published under one lock.
 //!
-//! This is the only crate that names openraft; whoever uses it sees commands, answers, effects and a
-//! status. It knows neither sockets nor HTTP nor Redis.
+//! This is the only crate that depends on openraft. Its users see commands, replies, effects and a status. It knows
+//! nothing about client sockets, HTTP or Redis.
 //!
-//! Threads: openraft and everything asynchronous here run on a runtime of their own, so that a busy
-//! gateway can't delay a heartbeat; the log writer (in `storage`) and the applier have a thread each.
+//! Threads: openraft and all asynchronous code here run on a dedicated runtime, so that a busy gateway cannot delay a
+//! heartbeat. The log writer (in `storage`) and the applier each have their own thread.
 //!
-//! The modules are a staircase: each one names only those above it in this list.
+//! The modules are layered. Each only uses those above it in this list.
 //!
-//! * [`lasting`]: log lines of a trouble that lasts.
-//! * [`types`]: what all parts speak, and its bytes.
-//! * [`ground`]: connections and clocks; a simulation brings its own (`raft/sim`).
-//! * [`state`]: the replicated state in memory, and who is told when it changes.
-//! * [`disk`]: log, snapshots and records, as openraft wants them; a simulation brings its own disk, too.
-//! * [`transport`]: connections from node to node, and what is said on them, also beside the log.
-//! * [`consensus`]: openraft on all of that. A follower's batches go to the leader, each node knows how old its
-//!   knowledge may be, how long anybody is waited for follows the way to him, and a leader whose process died is
-//!   succeeded at once.
-//! * [`membership`]: nodes join, get a vote and go while the cluster runs.
-//! * [`node`]: one process of the cluster, from its start to its end. The listed ones form a cluster once, the leader
-//!   counts out whoever it has not heard for too long, and builds of different age stand in one cluster.
+//! * [`lasting`]: rate-limited logging of ongoing conditions.
+//! * [`types`]: shared types and their encodings.
+//! * [`ground`]: connections and clocks. The simulation supplies its own (`raft/sim`).
+//! * [`state`]: the replicated state in memory, and notification of its changes.
+//! * [`disk`]: Raft log, snapshots and records, adapted for openraft. The simulation also supplies its own disk.
+//! * [`transport`]: connections between nodes and their messages, including those outside the Raft log.
+//! * [`consensus`]: openraft on top of these. Followers forward batches to the leader, each node tracks how stale its
+//!   state may be, timeouts adapt to each peer's round-trip time, and a leader whose process has died is replaced
+//!   immediately.
+//! * [`membership`]: adding, promoting and removing nodes while the cluster runs.
+//! * [`node`]: the lifecycle of one cluster process. The listed nodes form a cluster once, the leader marks silent
+//!   nodes as dead, and different builds can run in one cluster.
 //! * [`backup`]: the whole state of a live node in one file.
-//! * [`offline`]: a new data folder out of a backup, or a cluster of one out of a survivor.
-//! * [`cluster`]: the front over all of it, which is what the rest of the server knows.
+//! * [`offline`]: restoring a data directory from a backup, or turning a surviving node into a single-node cluster.
+//! * [`cluster`]: the facade that the rest of the server uses.
 
 mod backup;
 mod cluster;
@@ -50,7 +50,7 @@ mod fuzz;
 mod golden;
 #[cfg_attr(
     not(feature = "simulation"),
-    expect(unreachable_pub, reason = "a simulation brings its own, and nobody else")
+    expect(unreachable_pub, reason = "only public for the simulation, which supplies its own")
 )]
 mod ground;
 mod lasting;
@@ -83,7 +83,7 @@ pub use types::error::{Missing, ProposeError, StartError, StopReason};
 pub use types::members::{Change, Changed, MemberView, MembersView, Unchanged};
 pub use types::status::{SavedVote, Status};
 
-/// What is taken of peers, and of who says to be one: for the page that tells it.
+/// Limits on peers and unauthenticated connections, exported for the documentation.
 pub mod limits {
     pub use crate::node::server::{CONNECTIONS_MAX, HANDSHAKE_PATIENCE, STRANGERS_MAX};
     pub use crate::transport::frame::{FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX};

@@ -1,17 +1,18 @@
-//! How the cluster's membership changes while it runs.
+//! Membership changes in a running cluster.
 //!
-//! A change is asked of any node and made by the leader, one small step at a time: a new node is a learner
-//! first, a voter that goes is a learner before it goes, and each step is one change of consensus that is
-//! waited for to its end (a joint membership included). Every change is idempotent: what is so already is
-//! a success that says so. Therefore a change that was cut off by a lost leader is simply asked for again,
-//! and a caller whose time is over may ask again too.
+//! A change can be requested on any node, and the leader makes it in small steps: a new node starts as a learner, a
+//! voter is demoted to learner before it is removed, and each step is one Raft membership change that runs to
+//! completion (including its joint configuration). Every change is idempotent: one that is already in effect succeeds
+//! and reports that. A change interrupted by a leader change is therefore simply retried, and a caller that has timed
+//! out may retry too.
 //!
-//! What is refused: whatever would leave too few live voters for a majority, a node that is not there or is
-//! somebody else, a learner as voter before it has the log. Refusals have codes ([`code`]) that don't change.
+//! A change is rejected if it would leave too few live voters for a quorum, if the node is unreachable or has a
+//! different identity, or if it would promote a learner that has not caught up. Rejections have stable codes
+//! ([`code`]).
 //!
-//! **A node id is used once.** Whoever announced itself in the log and is in the membership no more has been
-//! removed ([`Removal`]), for ever: its log may lack what it acknowledged under that id. A node that was
-//! removed is told so at the handshake, with a proof that it comes from its cluster.
+//! **Node ids are never reused.** A node that has announced itself in the Raft log and is no longer a member is
+//! permanently removed ([`Removal`]), because its log may lack entries that it acknowledged under that id. A removed
+//! node is notified during the handshake, with proof that the notice comes from its cluster.
 //!
 //! [`code`]: crate::types::members::code
 //! [`Removal`]: crate::transport::removal::Removal
@@ -32,12 +33,12 @@ use crate::types::members::{Change, Changed, Unchanged, Verdict, code};
 pub(crate) use self::leading::Leading;
 pub(crate) use self::moving::stay_found;
 
-/// Pause before a change is asked for again.
+/// Delay before a change is retried.
 const RETRY: Duration = Duration::from_millis(100);
-/// What the way to the leader and back may take beyond the change itself.
+/// Allowance for the round trip to the leader, on top of the change's own timeout.
 const WAY: Duration = Duration::from_secs(2);
 
-/// Asks whoever leads until there is an answer.
+/// Sends a change to the current leader, retrying until there is a result or the deadline passes.
 pub(crate) async fn ask(
     leading: Leading,
     change: Change,
@@ -46,9 +47,9 @@ pub(crate) async fn ask(
     let mut sent = false;
     leading.hear_of(&change);
     loop {
-        // Who is removed by way of itself is not told so by the leader, which has hung up.
+        // A node that requests its own removal gets no reply, because the leader has closed the connection.
         if change == Change::Remove(leading.peers.own.node) && leading.peers.own.has_removed_me() {
-            let message = "this node is removed: stop it, and don't use its id again".to_owned();
+            let message = "this node has been removed: stop it, and do not reuse its id".to_owned();
             return Ok(Changed { already: !sent, message });
         }
         let left = until.saturating_duration_since(Instant::now());
@@ -75,7 +76,7 @@ pub(crate) async fn ask(
     }
 }
 
-/// Asks one that may lead.
+/// Sends a change to a peer that may be the leader.
 async fn ask_peer(
     peers: &Peers,
     leader: u64,
@@ -88,7 +89,7 @@ async fn ask_peer(
         Ok(Response::Change(verdict)) => Some(verdict),
         Ok(_) => None,
         Err(error) => {
-            tracing::debug!(%error, "the leader does not say what became of a change");
+            tracing::debug!(%error, "no reply from the leader to a membership change");
             None
         }
     }
@@ -96,12 +97,12 @@ async fn ask_peer(
 
 fn late(raft: &Raft, change: &Change, sent: bool) -> Unchanged {
     let known = if sent {
-        "it may be done, wholly or in part"
+        "it may have been applied, fully or partly"
     } else if leader(raft).is_none() {
-        "no leader is known here, so it was not done"
+        "this node has no known leader, so it was not applied"
     } else {
-        "the leader was not reached, so it was not done"
+        "the leader was unreachable, so it was not applied"
     };
-    let text = format!("{change}: no end of it in time; {known}. Look at the status and ask again");
+    let text = format!("{change}: timed out; {known}. Check the status and try again");
     Unchanged::for_now(code::UNKNOWN, text)
 }

@@ -1,15 +1,14 @@
-//! Wires a node together and starts it.
+//! Assembles and starts a node.
 //!
-//! A start goes through these steps, each of which may refuse:
+//! Startup has these steps, any of which may fail:
 //!
-//! 1. The data folder is opened and its start counted: the count is the incarnation.
-//! 2. openraft installs the newest snapshot and applies the log up to what was known as committed.
-//! 3. An empty folder forms a cluster of one; a sole voter elects itself at once, since nobody else
-//!    could object.
-//! 4. The log's tail is committed and applied under the new leader.
-//! 5. The feed opens, and `NodeUp` is committed: sessions of former processes of this node end.
-//! 6. The first pack of the settings is activated if the cluster has none: it is new, and takes the
-//!    newest behaviour level as soon as all its nodes know it.
+//! 1. The data directory is opened and its boot count incremented. That count determines the incarnation.
+//! 2. openraft installs the newest snapshot and applies the Raft log up to the last known commit index.
+//! 3. An empty data directory forms a single-node cluster. A sole voter elects itself immediately.
+//! 4. The tail of the log is committed and applied under the new leader.
+//! 5. The effect feed opens and `NodeUp` is committed, which ends the sessions of this node's previous processes.
+//! 6. If the cluster has no active pack, the first configured one is activated. Such a cluster is new, and moves to the
+//!    newest feature level as soon as all its nodes support it.
 
 mod announcement;
 mod config;
@@ -71,16 +70,17 @@ use crate::transport::removal::{Removal, removed};
 use crate::types::Member;
 use crate::types::error::{StartError, StopReason};
 
-/// Threads of the runtime that openraft has for itself.
+/// Number of threads in openraft's dedicated runtime.
 const RUNTIME_THREADS: usize = 2;
-/// Incarnations of one process: more than it can be counted out in a lifetime.
+/// Number of incarnation bits reserved for one process. It allows for more than the number of times that a process
+/// could ever be marked dead.
 pub(crate) const INCARNATION_BITS: u32 = 20;
-/// How long a start may take from the election to the announcement.
+/// Timeout for startup, from the election to the announcement.
 const START_DEADLINE: Duration = Duration::from_secs(30);
-/// How long a shutdown waits for the disk.
+/// Timeout for closing the data directory at shutdown.
 const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 
-/// A running node. Dropping it stops it without saying goodbye to anybody.
+/// A running node. Dropping it stops it without a graceful shutdown.
 pub(crate) struct Node {
     pub(crate) raft: Raft,
     pub(crate) requests: Arc<Requests>,
@@ -96,22 +96,22 @@ pub(crate) struct Node {
     counted_out: Arc<Notify>,
     pub(crate) counters: Arc<Counters>,
     pub(crate) certainty: Arc<Certainty>,
-    /// The data folder; weak, as the node's end must not wait for whoever holds this.
+    /// The data directory's stores. The reference is weak, so that holders of this node do not delay its shutdown.
     pub(crate) stores: Weak<Stores>,
     pub(crate) cluster_name: String,
-    /// This process has put the cluster to work: it had no pack before.
+    /// Whether this process activated the cluster's first pack.
     is_founder: AtomicBool,
     pub(crate) notices: Arc<Notices>,
     started: AtomicBool,
-    /// It has said goodbye, and does not come back when it is counted out.
+    /// Whether the node has announced that it is leaving. It then does not rejoin when it is marked dead.
     pub(crate) leaving: AtomicBool,
     runtime: Mutex<Option<Runtime>>,
-    /// Ends when the data folder is closed.
+    /// Resolves when the data directory is closed.
     closed: Mutex<Option<oneshot::Receiver<()>>>,
 }
 
 impl Node {
-    /// Steps 1 to 4; the gate is what opens the feed.
+    /// Runs startup steps 1 to 4. The returned gate opens the effect feed.
     pub(crate) async fn start(config: &NodeConfig) -> Result<(Self, FeedGate), StartError> {
         let openraft_config = config.openraft()?;
         let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -127,7 +127,7 @@ impl Node {
         starting.await.map_err(|error| StartError::Consensus(error.to_string()))?
     }
 
-    /// The same on the caller's runtime, and on what a simulation brings.
+    /// Like `start`, but on the caller's runtime and with the simulation's disk and network.
     #[cfg(feature = "simulation")]
     pub(crate) async fn start_simulated(
         config: &NodeConfig,
@@ -144,7 +144,7 @@ impl Node {
         self.requests.node()
     }
 
-    /// Whether there are other nodes, or are to be.
+    /// Whether the cluster has other nodes, or is configured to be formed with some.
     pub(crate) fn has_peers(&self) -> bool {
         let Some(peers) = &self.peers else { return false };
         let state = self.replica.read();
@@ -160,16 +160,16 @@ impl Node {
         let raft = self.raft.clone();
         let stopping = self.handle.spawn(async move { raft.shutdown().await });
         if !matches!(stopping.await, Ok(Ok(()))) {
-            tracing::warn!("consensus did not stop in order");
+            tracing::warn!("Raft did not shut down cleanly");
         }
-        // The supervisor has the last word: whoever submits from here on is told that this is the end.
+        // Wait for the supervisor to publish the stop reason, so that later proposals fail as stopped.
         let _ = self.stop.clone().wait_for(Option::is_some).await;
         self.replica.write().records.close();
         let closed = self.closed.lock().take();
         if let Some(closed) = closed
             && tokio::time::timeout(SHUTDOWN_DEADLINE, closed).await.is_err()
         {
-            tracing::warn!("the data folder was not closed in time");
+            tracing::warn!("timed out closing the data directory");
         }
     }
 }
@@ -182,23 +182,23 @@ impl Drop for Node {
     }
 }
 
-/// A runtime that may be dropped anywhere: dropping one inside another waits for it and panics.
+/// A runtime that can be dropped anywhere. Dropping a tokio runtime inside another would block, and therefore panics.
 struct Background(Option<Runtime>);
 
 impl Background {
     fn handle(&self) -> &Handle {
-        self.0.as_ref().expect("taken only when it is given away").handle()
+        self.0.as_ref().expect("the runtime is only taken when it is moved into the node").handle()
     }
 }
 
-/// What a node is built on.
+/// The disk and network on which a node runs.
 struct Ground {
     disk: Disk,
-    /// Ends when the disk is let go of.
+    /// Resolves when the disk is released.
     closed: Option<oneshot::Receiver<()>>,
     net: Arc<dyn Net>,
     listener: Option<Box<dyn Listener>>,
-    /// Why there is no listener, where a cluster of one can do without.
+    /// Error from binding the listener, which a single-node cluster can tolerate.
     deaf: Option<StartError>,
 }
 
@@ -221,7 +221,7 @@ async fn build_on_folder(
         move || {
             let folder = Folder::open(&path, id)?;
             if let Some(waiting) = waiting {
-                waiting.is_for("the data folder is being read");
+                waiting.is_for("reading the data directory");
                 waiting.opened();
             }
             Stores::of(folder, 0)
@@ -232,7 +232,7 @@ async fn build_on_folder(
 
     stores.announce();
     if let Some(waiting) = &config.waiting {
-        waiting.is_for("the log is being taken up");
+        waiting.is_for("replaying the Raft log");
     }
     let (listener, deaf) = listen(&config)?;
     let (disk, net) = (Disk::Folder(stores), Arc::new(Tcp));
@@ -248,11 +248,11 @@ async fn build(
 ) -> Result<(Node, FeedGate), StartError> {
     let Ground { disk, closed, net, listener, deaf } = ground;
     let id = config.node.0;
-    // Each start has room for the incarnations that follow when a live process is counted out.
+    // Each boot reserves a range of incarnations, for when the running process is marked dead and rejoins.
     let incarnation = Incarnation(disk.boots() << INCARNATION_BITS);
     let requests = Arc::new(Requests::new(config.node, incarnation));
     let broken = Arc::<Broken>::default();
-    // How many accounts there are, the snapshot says when it is installed.
+    // The number of accounts is restored when the snapshot is installed.
     let replica = Replica::on(disk.records(Arc::clone(&broken)));
     let clock = Arc::<LogClock>::default();
     let feed = FeedSender::default();
@@ -301,7 +301,7 @@ async fn build(
         if members > 1 {
             return Err(deaf);
         }
-        tracing::warn!(why = %deaf, "nobody can join this node");
+        tracing::warn!(why = %deaf, "no peer listener; other nodes cannot join this node");
     }
     let (stop_sender, stop) = channel(None);
     let stores = disk.stores();
@@ -403,7 +403,8 @@ async fn build(
 
 type Listening = (Option<Box<dyn Listener>>, Option<StartError>);
 
-/// The listener for peers, if there is to be one; or why there is none, where a cluster of one can do without.
+/// Binds the peer listener, if one is needed. For a single-node cluster that can run without it, returns the error
+/// instead of failing.
 fn listen(config: &NodeConfig) -> Result<Listening, StartError> {
     let alone = config.peers.is_empty();
     if alone && !config.is_joinable {

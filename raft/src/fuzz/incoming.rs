@@ -1,4 +1,4 @@
-//! A snapshot that comes in, from a peer that gets it wrong and means it: its checksums hold.
+//! Tests for receiving a malformed snapshot whose checksums are nevertheless valid.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::disk::stores::Stores;
 use crate::types::SnapshotMeta;
 use crate::types::codec;
 
-/// What the parts are out of.
+/// Contents from which the test builds snapshot chunks.
 struct Sent {
     machine: Vec<u8>,
     records: Vec<u8>,
@@ -32,7 +32,7 @@ impl Sent {
         Self { machine: Snapshot::without_records(&Machine::new()).encode(), records }
     }
 
-    /// Receives these pieces behind a head that promises so many bytes of machine.
+    /// Receives these chunks after a header that declares `machine_bytes` bytes of state machine data.
     async fn received(
         &self,
         stores: &Arc<Stores>,
@@ -53,7 +53,7 @@ impl Sent {
         incoming.add(Part::End { crc: hash.finalize(), records }).await;
         let file = incoming.end().await?.into_file().unwrap();
         let (head, machine, _) =
-            Opened::of(&file).and_then(Opened::read).expect("what is accepted can be installed");
+            Opened::of(&file).and_then(Opened::read).expect("an accepted snapshot can be installed");
         assert_eq!(head.machine_bytes, self.machine.len() as u64);
         assert_eq!(machine.encode(), self.machine);
         Ok(())
@@ -96,7 +96,7 @@ async fn only_a_whole_machine_is_taken_however_it_is_cut() {
     ];
     for (case, (promised, pieces)) in bad.iter().enumerate() {
         let received = sent.received(&stores, *promised, pieces).await;
-        assert!(received.is_err(), "{case}: {promised} bytes were promised");
+        assert!(received.is_err(), "{case}: the header declared {promised} bytes");
     }
-    sent.received(&stores, whole, &[machine, records]).await.expect("a good one still comes in");
+    sent.received(&stores, whole, &[machine, records]).await.expect("a valid snapshot is still accepted");
 }

@@ -1,7 +1,7 @@
-//! What a peer can send: frames, messages, introductions.
+//! Fuzz tests for what a peer can send: frames, messages and introductions.
 //!
-//! A message carries no checksum of its own: a damaged one may be another valid message, never
-//! anything else.
+//! Messages have no checksum of their own, so a corrupted one must either be rejected or decode as another valid
+//! message.
 
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse,
@@ -128,7 +128,7 @@ fn kind() -> impl Strategy<Value = Kind> {
     prop::sample::select(vec![Kind::Hello, Kind::Removed, Kind::Request, Kind::Piece, Kind::End])
 }
 
-/// What decodes is a message of ours: it says the same again.
+/// Asserts that the bytes are either rejected or decode to a message that round-trips.
 fn is_refused_or_a_message(bytes: &[u8]) -> Result<(), TestCaseError> {
     if let Ok(request) = Request::decode(bytes) {
         let again = request.encode().map_err(TestCaseError::fail)?;
@@ -143,7 +143,7 @@ fn is_refused_or_a_message(bytes: &[u8]) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// All frames in these bytes, up to the first that is none.
+/// Reads frames from these bytes, up to the first invalid one.
 fn frames(bytes: &[u8], max: usize) -> Vec<(Kind, Vec<u8>)> {
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
@@ -219,7 +219,7 @@ proptest! {
     ) {
         let bytes = damaged(written(&frames), &damages);
         let max = if small { HANDSHAKE_BYTES_MAX } else { FRAME_BYTES_MAX };
-        // Whatever was read stood there: a length that promises more is not believed.
+        // Every frame read must have been in the input: a length prefix beyond the available data is not trusted.
         let read = self::frames(&bytes, max);
         prop_assert!(read.iter().map(|(_, body)| 5 + body.len()).sum::<usize>() <= bytes.len());
         prop_assert!(bytes.starts_with(&written(&read)));

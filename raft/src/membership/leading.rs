@@ -1,4 +1,4 @@
-//! Changes of the membership, made by the leader.
+//! Membership changes, as executed by the leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,23 +18,24 @@ use crate::transport::peers::Peers;
 use crate::types::members::{Change, Changed, MemberView, MembersView, Unchanged, Verdict, code};
 use crate::types::{Member, TypeConfig};
 
-/// How long a node is given to acknowledge the leader once more: what it did before may be its last word.
+/// Time that a node has to acknowledge the leader again. An earlier acknowledgement does not prove that it is still
+/// alive.
 const BENEFIT: Duration = Duration::from_millis(1_500);
-/// Entries that a node may lack and count as caught up: there is always something under way.
+/// Maximum lag, in entries, at which a node counts as caught up. Some entries are always in flight.
 const LAG_MAX: u64 = 1_000;
-/// Pause between two looks at what is waited for.
+/// Interval between polls while waiting for a condition.
 const LOOK_PERIOD: Duration = Duration::from_millis(50);
 
-/// What changes are made with.
+/// Executes membership changes.
 #[derive(Clone)]
 pub(crate) struct Leading {
     pub(crate) raft: Raft,
     pub(crate) peers: Peers,
-    /// Where others reach this node, if it was said.
+    /// This node's advertised address, or empty if it is not configured.
     pub(crate) own_address: String,
 }
 
-/// Why a change ended: an answer for whoever asked, or another leader's turn.
+/// Reason why a change stopped: it was rejected, or another leader must continue it.
 pub(super) enum End {
     Not(Unchanged),
     NotLeading,
@@ -50,7 +51,7 @@ pub(super) type Step<T> = Result<T, End>;
 type Changes = ChangeMembers<u64, Member>;
 
 impl Leading {
-    /// Makes a change, if this node leads.
+    /// Executes a change, if this node is the leader.
     pub(crate) async fn change(&self, change: Change, patience: Duration) -> Verdict {
         self.hear_of(&change);
         let until = Instant::now() + patience;
@@ -62,8 +63,7 @@ impl Leading {
             Err(_) => Verdict::Not(Unchanged::for_now(
                 code::UNKNOWN,
                 format!(
-                    "{text}: no end of it in time; it may be done, wholly or in part. Look at the status \
-                     and ask again"
+                    "{text}: timed out; it may have been applied, fully or partly. Check the status and try again"
                 ),
             )),
         }
@@ -83,7 +83,7 @@ impl Leading {
         }
     }
 
-    /// Ends a change of the voters that another leader began.
+    /// Completes a joint configuration left by another leader.
     async fn settle(&self) -> Step<()> {
         if self.view().is_joint {
             self.commit(ChangeMembers::AddVoterIds(BTreeSet::new())).await?;
@@ -107,21 +107,21 @@ impl Leading {
                 return Err(Unchanged::new(
                     code::NODE_FOREIGN,
                     format!(
-                        "who answers at {address} is not taken in: {error}. Correct the address, or that node's \
-                         settings, and ask again"
+                        "the peer at {address} was rejected: {error}. Correct the address or that node's \
+                         settings, and try again"
                     ),
                 )
                 .into());
             }
             Err(error) if known.is_some_and(|known| known.address == address) => {
                 return Ok(already(&format!(
-                    "node {node} is a member, but not reached now ({error})"
+                    "node {node} is a member, but is currently unreachable ({error})"
                 )));
             }
             Err(error) => {
                 let text = format!(
-                    "node {node} can't be reached at {address}: {error}. Start it first, let the members through to that \
-                     port, and ask again"
+                    "node {node} is unreachable at {address}: {error}. Start it first, make sure that the members \
+                     can reach that port, and try again"
                 );
                 return Err(Unchanged::for_now(code::NODE_UNREACHABLE, text).into());
             }
@@ -133,9 +133,9 @@ impl Leading {
             Some(known) if known.address == address => {
                 return Ok(already(&format!("node {node} is a member, as a {}", role(known))));
             }
-            // The handshake has shown that it is the same node on the same folder.
+            // The handshake has shown that this is the same node with the same data directory.
             Some(_) => {
-                // It may take the node's own word to commit this.
+                // Committing this change may need an acknowledgement from the moved node itself.
                 self.peers.places.told(node, &address);
                 self.commit(ChangeMembers::SetNodes(BTreeMap::from([(node, member)]))).await?;
                 return Ok(done(format!("node {node} is a member, now at {address}")));
@@ -145,10 +145,11 @@ impl Leading {
         self.have_address(&before).await?;
         self.commit(ChangeMembers::AddNodes(BTreeMap::from([(node, member)]))).await?;
         let member = self.caught_up(node, until).await?;
-        Ok(done(format!("node {node} is a learner, and has the log up to {}", has(&member))))
+        Ok(done(format!("node {node} is a learner, and has the Raft log up to index {}", has(&member))))
     }
 
-    /// A node that was alone had no use for an address, or had another one; whoever joins needs that of today.
+    /// Makes sure that the membership has the leader's current address, which a joining node needs. A single-node
+    /// cluster may have recorded none, or an outdated one.
     async fn have_address(&self, before: &MembersView) -> Step<()> {
         let own = self.peers.own.node;
         let known = before.members.iter().find(|member| member.node == own);
@@ -159,8 +160,8 @@ impl Leading {
         }
         if self.own_address.is_empty() {
             let text = format!(
-                "where others reach node {own}, which leads, is not known: say it with `serverv2 cluster add \
-                 {own}=HOST:PORT`, or give it PEERS, with itself in it, and start it again"
+                "the address of the leader, node {own}, is unknown: set it with `serverv2 cluster add \
+                 {own}=HOST:PORT`, or restart the node with PEERS that includes itself"
             );
             return Err(Unchanged::new(code::NO_ADDRESS, text).into());
         }
@@ -195,20 +196,20 @@ impl Leading {
         let member = view.members.iter().find(|member| member.node == node);
         match member {
             None if view.removed.contains(&node) => {
-                return Ok(already(&format!("node {node} was removed before")));
+                return Ok(already(&format!("node {node} was already removed")));
             }
             None => return Err(unknown(node, &view).into()),
             Some(member) if member.is_voter => self.take_vote(node, until).await?,
             Some(_) => {}
         }
         self.commit(ChangeMembers::RemoveNodes(BTreeSet::from([node]))).await?;
-        Ok(done(format!("node {node} is removed: stop it, and don't use its id again")))
+        Ok(done(format!("node {node} has been removed: stop it, and do not reuse its id")))
     }
 
-    /// Makes a voter a learner. If it leads, another one has to do it.
+    /// Demotes a voter to learner. If it is the leader, transfers leadership so that the new leader does it.
     async fn take_vote(&self, node: u64, until: Instant) -> Step<()> {
         if self.view().members.iter().filter(|member| member.is_voter).count() == 1 {
-            let text = format!("node {node} is the only voter: promote another one first");
+            let text = format!("node {node} is the only voter: promote another node first");
             return Err(Unchanged::new(code::LAST_VOTER, text).into());
         }
         self.keeps_quorum(|voters| _ = voters.remove(&node)).await?;
@@ -223,27 +224,27 @@ impl Leading {
         let own = self.peers.own.node;
         if let Some(to) = to {
             if !self.member(to)?.is_voter {
-                let text = format!("node {to} is a learner, and only a voter can lead: promote it");
+                let text = format!("node {to} is a learner, and only a voter can be the leader: promote it first");
                 return Err(Unchanged::new(code::NOT_A_VOTER, text).into());
             }
             if to == own {
-                return Ok(already(&format!("node {to} leads")));
+                return Ok(already(&format!("node {to} is the leader")));
             }
             self.heard(to).await?;
             self.caught_up(to, until).await?;
         } else if self.view().members.iter().filter(|member| member.is_voter).count() == 1 {
-            let text = format!("node {own} is the only voter: promote another one first");
+            let text = format!("node {own} is the only voter: promote another node first");
             return Err(Unchanged::new(code::LAST_VOTER, text).into());
         }
         let leader = self.give_lead(to, until).await?;
         if to.is_some_and(|to| to != leader) {
-            // Another one was faster; it can pass the lead on.
+            // Another node won the election. It can transfer leadership in turn.
             return Err(End::NotLeading);
         }
-        Ok(done(format!("node {leader} leads")))
+        Ok(done(format!("node {leader} is the leader")))
     }
 
-    /// Lets another voter lead, and says which one does.
+    /// Transfers leadership to another voter, and returns the new leader.
     pub(super) async fn give_lead(&self, to: Option<u64>, until: Instant) -> Step<u64> {
         let own = self.peers.own.node;
         loop {
@@ -252,15 +253,15 @@ impl Leading {
                 return Ok(leader);
             }
             if Instant::now() >= until {
-                let text = "no other node took the lead in time: look at the status and ask again";
+                let text = "no other node became the leader in time: check the status and try again";
                 return Err(Unchanged::for_now(code::UNKNOWN, text).into());
             }
-            // Nobody may lead for a moment, or the same one again.
+            // There may briefly be no leader, or this node may have been re-elected.
             sleep(LOOK_PERIOD).await;
         }
     }
 
-    /// Whether the voters after a change have a majority that lives.
+    /// Checks that a majority of the voters after the change are live.
     async fn keeps_quorum(&self, change: impl Fn(&mut BTreeSet<u64>)) -> Step<()> {
         let since = Instant::now();
         let look = || {
@@ -278,25 +279,25 @@ impl Leading {
             return Ok(());
         }
         let text = format!(
-            "after that there would be {voters} voters, and {live} of them live now: the {} that a majority \
-             takes would not be there. Bring dead voters back, or remove those first",
+            "the change would leave {voters} voters, of which only {live} are live, but a quorum needs {}. \
+             Restart or remove the dead voters first",
             voters / 2 + 1
         );
         Err(Unchanged::for_now(code::QUORUM_LOST, text).into())
     }
 
-    /// Whether a member acknowledges the leader.
+    /// Checks that a member is acknowledging the leader.
     async fn heard(&self, node: u64) -> Step<()> {
         let since = Instant::now();
         let look = || self.view().members.iter().any(|it| it.node == node && is_heard(it, since));
         if self.benefit(look, |heard| *heard).await {
             return Ok(());
         }
-        let text = format!("node {node} does not answer the leader: is it running, and reached?");
+        let text = format!("node {node} is not responding to the leader: check that it is running and reachable");
         Err(Unchanged::for_now(code::NODE_UNREACHABLE, text).into())
     }
 
-    /// Looks until it is as wanted, for a little while.
+    /// Polls until the value satisfies `wanted` or a short timeout expires, and returns the last value.
     async fn benefit<T>(&self, look: impl Fn() -> T, wanted: impl Fn(&T) -> bool) -> T {
         let until = Instant::now() + BENEFIT;
         loop {
@@ -308,9 +309,9 @@ impl Leading {
         }
     }
 
-    /// Waits until a member has nearly all of the log.
+    /// Waits until a member has nearly the whole Raft log.
     async fn caught_up(&self, node: u64, until: Instant) -> Step<MemberView> {
-        // The answer must be on its way before the caller's time is over.
+        // Leave time to reply before the caller's deadline.
         let until = until.checked_sub(LOOK_PERIOD * 4).unwrap_or(until);
         loop {
             let view = self.view();
@@ -325,8 +326,8 @@ impl Leading {
             }
             if Instant::now() >= until {
                 let text = format!(
-                    "node {node} is a {} and lacks too much of the log, still: it has {} of {} entries. It \
-                     goes on catching up; ask again",
+                    "node {node} is a {} and is still too far behind: it has {} of {} entries. It will continue \
+                     to catch up; try again later",
                     role(member),
                     has(member),
                     view.committed
@@ -337,10 +338,10 @@ impl Leading {
         }
     }
 
-    /// One change of consensus, to its end. Another one that is under way is waited for.
+    /// Runs one Raft membership change to completion, first waiting for any that is in progress.
     pub(super) async fn commit(&self, changes: Changes) -> Step<()> {
         loop {
-            // What goes stays as a learner: taking it out is a step of its own.
+            // A removed voter is retained as a learner. Removing the node is a separate step.
             let (raft, changes) = (self.raft.clone(), changes.clone());
             match whole(async move { raft.change_membership(changes, true).await }).await {
                 Some(Ok(written)) => {
@@ -354,7 +355,7 @@ impl Leading {
         }
     }
 
-    /// Waits until the change of this index is seen in all that is looked at here.
+    /// Waits until the change at this index is visible in both the state machine and openraft's metrics.
     async fn seen(&self, index: u64) {
         self.peers.own.replica.applied_at_least(index).await;
         let mut metrics = self.raft.metrics();
@@ -377,7 +378,7 @@ impl Leading {
     }
 }
 
-/// What consensus says against a change; nothing, if it has only to be tried again.
+/// Maps an openraft error for a change. Returns `Ok` if the change should just be retried.
 fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Step<()> {
     match error {
         RaftError::APIError(ClientWriteError::ForwardToLeader(_)) | RaftError::Fatal(_) => {
@@ -389,19 +390,19 @@ fn refused(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Step<(
             | ChangeMembershipError::UnsupportedMembershipTransition(_)
             | ChangeMembershipError::NodeMetadataChanged(_),
         )) => {
-            // It was checked before, so somebody else has changed it since.
+            // These conditions were checked earlier, so the membership has changed since.
             let text =
-                "the membership was changed by somebody else: look at the status and ask again";
+                "the membership was changed concurrently: check the status and try again";
             Err(Unchanged::for_now(code::UNKNOWN, text).into())
         }
         RaftError::APIError(error) => {
-            tracing::debug!(%error, "consensus does not change the membership yet");
+            tracing::debug!(%error, "openraft cannot change the membership yet");
             Ok(())
         }
     }
 }
 
-/// Whether it has acknowledged something that was sent to it since then.
+/// Whether the member has acknowledged a message sent after `since`.
 fn is_heard(member: &MemberView, since: Instant) -> bool {
     member.heard_ms.is_some_and(|ms| u128::from(ms) < since.elapsed().as_millis())
 }
@@ -428,15 +429,16 @@ fn unknown(node: u64, view: &MembersView) -> Unchanged {
     }
     let members: Vec<u64> = view.members.iter().map(|member| member.node).collect();
     let text = format!(
-        "node {node} is no member of the cluster, which has {members:?}: name one of these, or add it first"
+        "node {node} is not a member of the cluster, whose members are {members:?}: specify one of these, or add \
+         the node first"
     );
     Unchanged::new(code::NODE_UNKNOWN, text)
 }
 
 fn used(node: u64) -> Unchanged {
     let text = format!(
-        "node {node} was removed, and its id is not used again: start an empty folder under a new id, add \
-         that, and promote it"
+        "node {node} was removed, and its id cannot be reused: start a node with an empty data directory and a \
+         new id, then add and promote it"
     );
     Unchanged::new(code::NODE_REMOVED, text)
 }

@@ -1,8 +1,8 @@
-//! Members that are somewhere else than the membership says.
+//! Address changes of members.
 //!
-//! An operator says it (`cluster add 3=NEW-ADDRESS`); or the node does by itself, when its settings name another
-//! address than the membership and that one does not lead to it. Either way the leader tries the new address first,
-//! so a wrong one changes nothing.
+//! An operator can report a new address (`cluster add 3=NEW-ADDRESS`). A node also reports its own, when its settings
+//! differ from the membership and the recorded address no longer reaches it. In both cases the leader first connects to
+//! the new address, so a wrong one changes nothing.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,30 +20,31 @@ use crate::types::error::StopReason;
 use crate::types::members::{Change, Changed, MembersView, Unchanged, Verdict, code};
 use crate::types::{Member, Membership};
 
-/// Time for a node to be found where the membership says, after its start.
+/// Delay after startup before a node checks its recorded address.
 const FIRST_LOOK: Duration = Duration::from_secs(2);
-/// Pause before the cluster is told once more.
+/// Delay between attempts to report the new address.
 const AGAIN: Duration = Duration::from_secs(10);
-/// Time for a node to find itself at an address.
+/// Timeout for a node's connection to its own recorded address.
 const SELF_PATIENCE: Duration = Duration::from_secs(1);
-/// Time for the change.
+/// Timeout for the membership change.
 const CHANGE_PATIENCE: Duration = Duration::from_secs(10);
-/// An address that is silent on so many looks is taken for a former one: before that the network may be cut.
+/// Number of timed-out checks after which the recorded address is considered outdated. Fewer may just indicate a
+/// network partition.
 const SILENT_LOOKS: u32 = 6;
 
-/// What became of the address that the membership has of this node.
+/// Status of this node's address as recorded in the membership.
 pub(super) enum Left {
-    /// It leads here, or there is none to correct.
+    /// The address reaches this node, or there is nothing to correct.
     No,
-    /// Nobody is there any more, or somebody else.
+    /// The address refuses connections or reaches another process.
     Behind(String),
-    /// That is not known.
+    /// The check timed out.
     Silent(String),
 }
 
 impl Leading {
-    /// Notes where this node is, which leads. Whether others reach it there only others can try: so another
-    /// voter leads first, and makes the change as it does for everybody.
+    /// Changes the leader's own address. Only another node can verify that it is reachable, so leadership is first
+    /// transferred to another voter, which then handles it like any other change.
     pub(super) async fn move_leader(
         &self,
         before: &MembersView,
@@ -55,7 +56,7 @@ impl Leading {
             before.members.iter().any(|member| member.node == own && member.address == at)
         };
         if is_there(&address) {
-            return Ok(already(&format!("node {own} is a member, and leads")));
+            return Ok(already(&format!("node {own} is a member and the leader")));
         }
         if before.members.iter().any(|member| member.is_voter && member.node != own) {
             self.give_lead(None, until).await?;
@@ -65,13 +66,13 @@ impl Leading {
         let member = Member { address: address.clone(), folder: self.peers.own.folder, cluster };
         self.commit(ChangeMembers::SetNodes(BTreeMap::from([(own, member)]))).await?;
         Ok(done(format!(
-            "node {own} is now at {address}. It is the only voter, so nobody has tried that: whether learners \
-             come through, their /ready says"
+            "node {own} is now at {address}. It is the only voter, so the address was not verified: check each \
+             learner's /ready to see whether it can connect"
         )))
     }
 
-    /// Notes where a member is said to be, whoever leads: without the one that has moved there may be no majority to
-    /// change the membership.
+    /// Records a member's reported address locally, even on a follower. Without the moved node, there may be no quorum
+    /// to change the membership.
     pub(super) fn hear_of(&self, change: &Change) {
         if let Change::Add { node, address } = change
             && self.members().get_node(node).is_some()
@@ -80,12 +81,12 @@ impl Leading {
         }
     }
 
-    /// As the log has them, which may be ahead of what is applied.
+    /// Returns the latest membership in the Raft log, which may be ahead of the applied one.
     fn members(&self) -> Membership {
         self.raft.metrics().borrow_watched().membership_config.membership().clone()
     }
 
-    /// Whether the membership looks for this node where it is not any more.
+    /// Checks whether this node's recorded address still reaches it.
     pub(super) async fn look_back(&self) -> Left {
         let own = &self.peers.own;
         let Some(agreed) = self.members().get_node(&own.node).map(|it| it.address.clone()) else {
@@ -105,7 +106,8 @@ impl Leading {
         }
     }
 
-    /// Tells whoever leads; it may be that no leader reaches this node, so that it knows of none.
+    /// Reports this node's address to the leader. If no leader can reach this node, it knows of none and tries every
+    /// member.
     async fn tell_place(&self) -> Result<Changed, Unchanged> {
         let own = self.peers.own.node;
         let change = Change::Add { node: own, address: self.own_address.clone() };
@@ -120,16 +122,16 @@ impl Leading {
                 Some(Verdict::NotLeading) | None => {}
             }
         }
-        Err(Unchanged::for_now(code::UNKNOWN, "none of the others leads"))
+        Err(Unchanged::for_now(code::UNKNOWN, "no other node is the leader"))
     }
 }
 
-/// Tells the cluster where this node is, if it was started somewhere else than where the others look for it.
+/// Reports this node's new address to the cluster, if it was started at an address other than its recorded one.
 pub(crate) async fn stay_found(leading: Leading, mut stop: watch::Receiver<Option<StopReason>>) {
     let telling = async {
         sleep(FIRST_LOOK).await;
         let mut silent = 0;
-        // A cluster of one has nobody who looks; whoever joins is told.
+        // A single-node cluster has no peers to inform. The address is recorded when a node joins.
         while leading.members().nodes().count() > 1 {
             let from = match leading.look_back().await {
                 Left::No => return,
@@ -143,14 +145,14 @@ pub(crate) async fn stay_found(leading: Leading, mut stop: watch::Receiver<Optio
             let to = &leading.own_address;
             match leading.tell_place().await {
                 Ok(_) => {
-                    return tracing::info!(from, to, "the cluster knows that this node has moved");
+                    return tracing::info!(from, to, "the cluster has recorded this node's new address");
                 }
                 Err(Unchanged { message: why, .. }) => {
                     tracing::warn!(
                         from,
                         to,
                         why,
-                        "this node has moved, and the cluster does not know"
+                        "this node has moved, but the cluster has not recorded its new address"
                     );
                 }
             }
@@ -158,7 +160,7 @@ pub(crate) async fn stay_found(leading: Leading, mut stop: watch::Receiver<Optio
         }
     };
     tokio::select! {
-        // No chance is drawn where a simulation looks at each.
+        // Avoid random branch selection, which would break the simulation's determinism.
         biased;
         () = telling => {}
         _ = stop.wait_for(Option::is_some) => {}

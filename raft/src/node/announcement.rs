@@ -1,4 +1,4 @@
-//! How a node that has met its leader takes its place in the cluster.
+//! Announces a node to its cluster, once it has found the leader.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -15,13 +15,13 @@ use crate::transport::removal::removed;
 use crate::types::error::{Missing, StartError};
 use crate::types::versions::own_level;
 
-/// How long a new cluster waits for its nodes before it begins with a pack that they may lack. All of them were there a
-/// moment ago, when it was formed.
+/// Time for which a new cluster waits for all its nodes to announce their packs, before it activates one that some may
+/// lack. All of them were reachable moments earlier, when it was formed.
 const FOUNDING_PATIENCE: Duration = Duration::from_secs(3);
 const LOOK_PERIOD: Duration = Duration::from_millis(10);
 
 impl Node {
-    /// Steps 5 and 6, and what goes on for as long as the node runs.
+    /// Runs startup steps 5 and 6, and spawns the node's background tasks.
     pub(crate) async fn join_in(
         self,
         config: NodeConfig,
@@ -52,7 +52,7 @@ impl Node {
         Ok((node, feed))
     }
 
-    /// Steps 5 and 6.
+    /// Runs startup steps 5 and 6.
     async fn announce(&self, config: &NodeConfig) -> Result<(), StartError> {
         let up =
             NodeUp { packs: config.packs.clone(), level: own_level(), grace_ms: config.grace_ms };
@@ -66,8 +66,9 @@ impl Node {
         Ok(())
     }
 
-    /// Puts a new cluster to work. All its nodes try that at once. The quickest may have raised the behaviour level by now, and
-    /// from then on a studio's rules are refused until they are stored: that is no refusal of this node.
+    /// Activates a new cluster's first pack. All nodes attempt this concurrently. The fastest may already have raised
+    /// the feature level, after which scripted rules are rejected until they are stored. That rejection is not an error
+    /// for this node.
     async fn begin_with(&self, pack: PackRef) -> Result<(), StartError> {
         match self.insist(ActivatePack { pack }.into()).await {
             Ok(()) => self.is_founder.store(true, Ordering::Release),
@@ -81,8 +82,8 @@ impl Node {
         self.read(|machine, _| machine.active_pack().is_some()).value
     }
 
-    /// With which pack a new cluster begins, if this one has none: the first of these that all its nodes have. Some may be
-    /// of an older build, and whoever lacks the active pack is not let in.
+    /// Chooses the pack for a cluster that has none: the first of `packs` that all its nodes have. Some nodes may run
+    /// an older build, and a node that lacks the active pack cannot join.
     async fn first_pack(&self, packs: &[PackRef]) -> Option<PackRef> {
         let until = now() + FOUNDING_PATIENCE;
         while !self.has_pack() {
@@ -100,7 +101,7 @@ impl Node {
         None
     }
 
-    /// Why this node is not let in, where its state says so.
+    /// Replaces a rejection with a more specific error, if the replicated state shows what this node lacks.
     fn explained(&self, error: StartError, config: &NodeConfig) -> StartError {
         let StartError::Refused(Rejection::NotEverywhere) = error else { return error };
         let (level, active) =
@@ -132,7 +133,7 @@ mod tests {
         let config = NodeConfig { packs: vec![rules.clone()], ..config };
         let (node, gate) = Node::start(&config).await.unwrap();
         let (node, _feed) = node.join_in(config, &gate).await.unwrap();
-        assert!(node.activate_pack(rules.clone()).await.is_err(), "nobody has stored them yet");
+        assert!(node.activate_pack(rules.clone()).await.is_err(), "the rules have not been stored yet");
         node.begin_with(rules).await.unwrap();
         node.shutdown().await;
     }

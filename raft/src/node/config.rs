@@ -1,4 +1,4 @@
-//! The settings of a node, and what openraft makes of them.
+//! Node configuration, and its translation into openraft's.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -14,68 +14,67 @@ use super::waiting::Waiting;
 use crate::transport::armour::Armour;
 use crate::types::error::StartError;
 
-/// Entries in one message to a follower.
+/// Maximum number of entries in one message to a follower.
 const PAYLOAD_ENTRIES_MAX: u64 = 4096;
 const INSTALL_SNAPSHOT_TIMEOUT_MS: u64 = 30_000;
-/// What the farthest peer may need, milliseconds. openraft knows one time for all peers, so near ones are given up by
-/// times of ours (`consensus/network.rs`, `consensus/pace.rs`): for the answer to a heartbeat,
+/// Timeout for a heartbeat reply from the most distant peer, in milliseconds. openraft has one timeout for all peers,
+/// so this crate applies shorter ones to nearby peers (`consensus/network.rs`, `consensus/pace.rs`).
 const HEARTBEAT_ANSWER_MS: u64 = 1_500;
-/// for a vote, over a connection that has to be made,
+/// Timeout for a vote from the most distant peer, including connecting to it.
 const VOTE_ANSWER_MS: u64 = 1_950;
-/// and for a majority to say that a leader still leads.
+/// Timeout for a quorum to confirm the leader.
 const LEASE_MS: u64 = 2_000;
 
-/// The settings of a node.
+/// Configuration of a node.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// Its id; belongs to the data folder for ever.
+    /// Node id. It is permanently bound to the data directory.
     pub node: NodeId,
-    /// Its data folder; made if it is not there.
+    /// Data directory. It is created if it does not exist.
     pub data_dir: PathBuf,
-    /// How often a leader is heard, milliseconds.
+    /// Heartbeat interval, in milliseconds.
     pub heartbeat_ms: u64,
-    /// Shortest time without a leader before an election, milliseconds.
+    /// Minimum election timeout, in milliseconds.
     pub election_min_ms: u64,
-    /// Longest time without a leader before an election, milliseconds.
+    /// Maximum election timeout, in milliseconds.
     pub election_max_ms: u64,
-    /// Entries after which a snapshot is taken.
+    /// Number of entries between snapshots.
     pub snapshot_entries: u64,
-    /// Entries kept in the log behind a snapshot, for followers that are behind.
+    /// Number of entries kept in the Raft log after a snapshot covers them, for lagging followers.
     pub keep_entries: u64,
-    /// Packs this node has loaded; the first is activated in a cluster that has none.
+    /// Packs that this node has loaded. The first is activated in a cluster that has none.
     pub packs: Vec<PackRef>,
-    /// Grace for players who were connected to a former process of this node, milliseconds.
+    /// Grace period for players who were connected to a previous process of this node, in milliseconds.
     pub grace_ms: u64,
-    /// Proposals that may wait here; one more is refused as *busy*.
+    /// Maximum number of queued proposals. Further ones are rejected as *busy*.
     pub waiting_proposals_max: usize,
-    /// How long a caller waits for an answer.
+    /// Timeout for a proposal.
     pub propose_deadline: Duration,
-    /// The nodes that form the cluster, this one included, and where they are reached; empty for a
-    /// cluster of one.
+    /// Addresses of the nodes that form the cluster, including this one. Empty for a single-node cluster.
     pub peers: BTreeMap<NodeId, String>,
-    /// Where peers reach this node.
+    /// Socket address on which to listen for peers.
     pub peer_bind: SocketAddr,
-    /// A listener for peers that is bound already; used instead of `peer_bind`.
+    /// An already bound peer listener, used instead of `peer_bind`.
     pub peer_listener: Option<Arc<std::net::TcpListener>>,
-    /// Whether others may join a cluster of one.
+    /// Whether other nodes may join a single-node cluster.
     pub is_joinable: bool,
-    /// Where others reach this node, if `peers` does not say so.
+    /// This node's advertised address, if `peers` does not list it.
     pub peer_address: String,
-    /// Whether the start fails where `peer_bind` can't be had; else a cluster of one goes on alone.
+    /// Whether startup fails if `peer_bind` cannot be bound. Otherwise, a single-node cluster runs without a listener.
     pub must_listen: bool,
-    /// Which cluster this is; nodes of others are refused.
+    /// Name of the cluster. Nodes of other clusters are rejected.
     pub cluster_name: String,
-    /// What nodes prove to each other; never logged.
+    /// Shared secret with which nodes authenticate each other. Never logged.
     pub cluster_secret: ClusterSecret,
-    /// What encrypts connections between nodes; `None`: nothing does.
+    /// TLS for connections between nodes, or `None` for plaintext.
     pub armour: Option<Arc<dyn Armour>>,
-    /// Silence after which the leader counts a node out, milliseconds.
+    /// Time without contact after which the leader marks a node as dead, in milliseconds.
     pub node_gone_after_ms: u64,
-    /// Where it is said what the node waits for, if anybody wants to know.
+    /// Optional handle through which the node reports what it is waiting for.
     pub waiting: Option<Waiting>,
 }
 
-/// What nodes prove to each other. Does not show itself.
+/// Shared secret with which nodes authenticate each other. Its `Debug` output is redacted.
 #[derive(Clone, Default)]
 pub struct ClusterSecret(pub String);
 
@@ -86,7 +85,7 @@ impl std::fmt::Debug for ClusterSecret {
 }
 
 impl NodeConfig {
-    /// A cluster of one on this folder, with everything else as it is by default.
+    /// Returns the default configuration for a single-node cluster in this data directory.
     pub fn new(node: NodeId, data_dir: PathBuf) -> Self {
         Self {
             node,
@@ -114,7 +113,7 @@ impl NodeConfig {
         }
     }
 
-    /// Silence of a near leader after which a node stands for election.
+    /// Returns the range of the election timeout for a nearby leader.
     pub(super) fn election(&self) -> Range<Duration> {
         Duration::from_millis(self.election_min_ms)..Duration::from_millis(self.election_max_ms)
     }
@@ -130,17 +129,17 @@ impl NodeConfig {
             election_timeout_min: self.election_min_ms,
             election_timeout_max: self.election_max_ms,
             enable_pre_vote: Some(true),
-            // A restarted leader would serve with what it remembers; an election proves it current.
+            // A restarted leader would serve possibly stale state. An election proves that it is current.
             enable_leader_restore: Some(false),
             max_payload_entries: PAYLOAD_ENTRIES_MAX,
             install_snapshot_timeout: INSTALL_SNAPSHOT_TIMEOUT_MS,
-            // Ours decides (`consensus/snapshots.rs`).
+            // This crate schedules snapshots (`consensus/snapshots.rs`).
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: self.keep_entries,
             replication_lag_threshold: self.keep_entries.max(self.snapshot_entries + 1),
-            // Followers write an entry while the leader does, not after it.
+            // Followers write an entry in parallel with the leader.
             broadcast_submitted_on_append: Some(true),
-            // Ours give the pulse (`consensus/pace.rs`).
+            // This crate drives heartbeats and elections (`consensus/pace.rs`).
             enable_tick: false,
             ..Config::default()
         };

@@ -1,9 +1,9 @@
-//! How a cluster comes to be, once: the listed node with the lowest id forms it when it has spoken with
-//! all listed nodes and all of them are empty.
+//! Cluster bootstrap. The listed node with the lowest id forms the cluster once it has reached all listed nodes and all
+//! of them are empty.
 //!
-//! A node whose folder belongs to a cluster never forms another, so whichever starts first, there is
-//! one. The first membership keeps each node's data folder and a random cluster id; from then on
-//! nobody else gets in under these names.
+//! A node whose data directory belongs to a cluster never forms another, so there is only one cluster regardless of the
+//! start order. The first membership records the id of each node's data directory and a random cluster id. After that,
+//! no other node can join under these node ids.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,10 +12,10 @@ use crate::consensus::Raft;
 use crate::transport::peers::Peers;
 use crate::types::Member;
 
-/// Pause between two rounds of asking who is there.
+/// Delay between attempts to reach all listed nodes.
 const ROUND_PAUSE: Duration = Duration::from_millis(200);
 
-/// Forms the cluster if it falls to this node, and waits until the node is in one.
+/// Forms the cluster if this node is responsible for that, and waits until it is in one.
 pub(crate) async fn form(raft: &Raft, peers: &Peers) -> Result<(), String> {
     let own = &peers.own;
     let mine = own.listed.first() == Some(&own.node);
@@ -25,9 +25,9 @@ pub(crate) async fn form(raft: &Raft, peers: &Peers) -> Result<(), String> {
         }
         if mine && let Some(members) = gather(peers).await {
             match raft.initialize(members).await {
-                Ok(()) => tracing::info!(nodes = ?own.listed, "the cluster is formed"),
+                Ok(()) => tracing::info!(nodes = ?own.listed, "formed the cluster"),
                 Err(error) => {
-                    crate::seldom!(warn, error; %error, "the cluster could not be formed");
+                    crate::seldom!(warn, error; %error, "failed to form the cluster");
                 }
             }
         }
@@ -35,7 +35,7 @@ pub(crate) async fn form(raft: &Raft, peers: &Peers) -> Result<(), String> {
     }
 }
 
-/// All listed nodes, if all can be reached and none is in a cluster.
+/// Returns all listed nodes, if all are reachable and none is in a cluster.
 async fn gather(peers: &Peers) -> Option<BTreeMap<u64, Member>> {
     let own = &peers.own;
     let cluster = rand::random();
@@ -49,12 +49,12 @@ async fn gather(peers: &Peers) -> Option<BTreeMap<u64, Member>> {
             let card = match greeted {
                 Ok(card) => card,
                 Err(error) => {
-                    tracing::debug!(%error, "not everybody is there yet");
+                    tracing::debug!(%error, "not all listed nodes are reachable yet");
                     return None;
                 }
             };
             if card.formed {
-                tracing::debug!(node = id, "it is in a cluster already, this node is not");
+                tracing::debug!(node = id, "a listed node is already in a cluster, but this node is not");
                 return None;
             }
             card.folder

@@ -1,11 +1,11 @@
-//! Takes in a snapshot that a leader sends, and has it installed: one at a time.
+//! Receives and installs snapshots from the leader, one at a time.
 //!
-//! A leader that begins anew has lost its connection, or is a new one: what came before it ends, so that it need not
-//! wait until that has noticed.
+//! A new transfer means that the leader has lost its connection or that there is a new leader. It cancels the previous
+//! transfer, so that it need not wait for that one to time out.
 //!
-//! openraft must not hear of a snapshot while it installs another one. It would forget at once the entries that the second
-//! one covers, and panic when it is their turn to be applied between the two. So the [`Place`] is held to the end of an
-//! installation, also if the connection's task is ended before.
+//! openraft must not be given a snapshot while it is installing another. It would immediately purge the entries that
+//! the second one covers, and then panic when it has to apply them between the two. The [`Place`] is therefore held
+//! until an installation finishes, even if the connection's task is cancelled.
 
 use std::io;
 use std::sync::Arc;
@@ -29,18 +29,18 @@ use crate::transport::message::Response;
 use crate::types::codec;
 use crate::types::{TypeConfig, Vote};
 
-/// Time between two pieces of a snapshot.
+/// Timeout between two chunks of a snapshot.
 const PIECE_PATIENCE: Duration = Duration::from_secs(10);
 
-/// Who is at it.
+/// Serialises incoming snapshot transfers.
 #[derive(Default)]
 pub(crate) struct Intake {
-    /// The newest to have begun.
+    /// The most recently started transfer.
     newest: watch::Sender<Begun>,
     place: Arc<Mutex<()>>,
 }
 
-/// Held by the snapshot that is being taken in, or installed.
+/// Permit held while a snapshot is being received or installed.
 struct Place(OwnedMutexGuard<()>);
 
 impl Place {
@@ -61,12 +61,12 @@ impl Place {
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 struct Begun {
     number: u64,
-    /// Of the leader that sends it.
+    /// Term of the sending leader.
     term: u64,
 }
 
 impl Intake {
-    /// Begins, and ends what came before; `None` for a leader that is none any more.
+    /// Starts a transfer and cancels the previous one. Returns `None` for a leader with a stale term.
     fn begin(&self, term: u64) -> Option<Begun> {
         let mut begun = None;
         self.newest.send_if_modified(|newest| {
@@ -84,11 +84,11 @@ impl Intake {
     }
 
     async fn replaced(&self, begun: Begun) {
-        // The sender lives here.
+        // The sender is owned by `self`, so this cannot fail.
         let _ = self.newest.subscribe().wait_for(|newest| *newest != begun).await;
     }
 
-    /// Takes in a snapshot's parts and has it installed. An error ends the connection.
+    /// Receives a snapshot's chunks and installs it. An error closes the connection.
     pub(crate) async fn receive(
         &self,
         stream: &mut ReadHalf<BufStream<Stream>>,
@@ -96,7 +96,7 @@ impl Intake {
         (vote, meta, head): (Vote, Vec<u8>, Head),
     ) -> io::Result<Response> {
         let about = codec::decode_snapshot_meta(&meta).map_err(|why| frame::invalid(&why))?;
-        let newer = || io::Error::other("a newer leader, or a newer connection, sends a snapshot");
+        let newer = || io::Error::other("superseded by a snapshot from a newer leader or connection");
         let begun = self.begin(vote.leader_id.term).ok_or_else(newer)?;
         let place = self.place().await;
         let incoming = Incoming::begin(disk.clone(), meta, position(&about), head);
@@ -104,7 +104,7 @@ impl Intake {
             taken = take_parts(stream, &incoming) => taken,
             () = self.replaced(begun) => Err(newer()),
         };
-        // Also what broke off is waited for: only then is there room for the next one.
+        // Wait for the writer even after a failed transfer, because the next one cannot start until it has finished.
         let file = incoming.end().await;
         let snapshot = match file {
             _ if let Err(error) = taken => return Err(error),
@@ -116,32 +116,32 @@ impl Intake {
     }
 }
 
-/// Gives on all parts up to the last one.
+/// Forwards all chunks to the writer, up to the end frame.
 async fn take_parts(stream: &mut (impl AsyncRead + Unpin), to: &Incoming) -> io::Result<()> {
     loop {
         let frame = timeout(PIECE_PATIENCE, frame::read(stream, FRAME_BYTES_MAX)).await;
         let (part, is_last) = match frame.map_err(|_| io::ErrorKind::TimedOut)?? {
             (Kind::Piece, bytes) => (Part::Piece(bytes), false),
             (Kind::End, bytes) => (end(&bytes)?, true),
-            (kind, _) => return Err(frame::invalid(&format!("{kind:?} amid a snapshot"))),
+            (kind, _) => return Err(frame::invalid(&format!("unexpected {kind:?} frame in a snapshot"))),
         };
         let is_taken = to.add(part).await;
         if is_last {
             return Ok(());
         }
         if !is_taken {
-            // The rest would have to be read to say so in order.
-            return Err(io::Error::other("it can't be written"));
+            // Replying with an error would require reading the rest first, so close the connection instead.
+            return Err(io::Error::other("cannot write the snapshot"));
         }
     }
 }
 
-/// What the end of a snapshot says.
+/// Parses a snapshot's end frame.
 fn end(bytes: &[u8]) -> io::Result<Part> {
     let parts = bytes.split_first_chunk::<4>();
-    let (crc, records) = parts.ok_or_else(|| frame::invalid("the end of a snapshot is cut"))?;
+    let (crc, records) = parts.ok_or_else(|| frame::invalid("the snapshot's end frame is truncated"))?;
     let records: [u8; 8] =
-        records.try_into().map_err(|_| frame::invalid("the end of a snapshot is cut"))?;
+        records.try_into().map_err(|_| frame::invalid("the snapshot's end frame is truncated"))?;
     Ok(Part::End { crc: u32::from_be_bytes(*crc), records: u64::from_be_bytes(records) })
 }
 

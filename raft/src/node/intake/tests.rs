@@ -1,4 +1,4 @@
-//! Snapshots that come in each other's way, at a real openraft on a real disk.
+//! Tests for overlapping snapshot transfers, with a real openraft instance and disk.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc;
@@ -27,7 +27,7 @@ use crate::types::LogEntry;
 async fn a_newer_snapshot_ends_an_older_one_unless_its_leader_is_none_any_more() {
     let intake = Intake::default();
     let first = intake.begin(3).unwrap();
-    assert!(intake.begin(2).is_none(), "that term is over");
+    assert!(intake.begin(2).is_none(), "the term is stale");
     assert!(timeout(Duration::ZERO, intake.replaced(first)).await.is_err());
     let again = intake.begin(3).unwrap();
     intake.replaced(first).await;
@@ -64,8 +64,8 @@ async fn follower(dir: &TempDir) -> (Raft, Replica) {
     (Raft::new(3, Arc::new(config), network, log, machine).await.unwrap(), replica)
 }
 
-/// Begins a call, and waits until openraft has heard of it, if it was let through. There is one thread, so each task that can
-/// go on has its turn while openraft answers.
+/// Starts a call, and waits until openraft has received it, unless it is blocked. The runtime has one thread, so every
+/// runnable task runs while openraft replies.
 async fn begin(raft: &Raft, call: impl Future + Unpin) {
     assert!(poll!(call).is_pending());
     for _ in 0..3 {
@@ -73,8 +73,9 @@ async fn begin(raft: &Raft, call: impl Future + Unpin) {
     }
 }
 
-/// A follower has ten entries that nobody has committed. While it installs a new leader's snapshot, whose connection is gone,
-/// it is told that further entries are good, and gets a snapshot that covers them. Gives how far it has applied in the end.
+/// Runs a race and returns the follower's final applied index. The follower has ten uncommitted entries. While it
+/// installs a snapshot from a new leader whose connection has closed, it learns that further entries match, and
+/// receives a snapshot that covers them.
 async fn overtaken(first: &Intake, second: &Intake) -> Result<Option<u64>, Fatal<TypeConfig>> {
     let dirs = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (older, newer) = (snapshot(&dirs[0], 3).await, snapshot(&dirs[1], 12).await);
@@ -85,7 +86,7 @@ async fn overtaken(first: &Intake, second: &Intake) -> Result<Option<u64>, Fatal
     };
     append(Vote::new_committed(1, 1), None, entries(9).collect()).await.unwrap();
 
-    // Whoever reads the state holds back who installs another one.
+    // Holding a read lock on the state blocks the installation.
     let ((reads, is_read), (go, may_go)) = (mpsc::channel(), mpsc::channel::<()>());
     let read = replica.clone();
     thread::spawn(move || {
@@ -113,7 +114,7 @@ async fn no_purge_overtakes_what_waits_to_be_applied_between_two_snapshots() {
     assert_eq!(overtaken(&intake, &intake).await, Ok(Some(12)));
 }
 
-/// When this fails with another version of openraft, that one is mended.
+/// If this test fails after an openraft upgrade, the bug has been fixed upstream.
 #[tokio::test]
 async fn openraft_panics_where_two_snapshots_do_not_wait_for_each_other() {
     assert_eq!(overtaken(&Intake::default(), &Intake::default()).await, Err(Fatal::Panicked));
