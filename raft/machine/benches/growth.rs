@@ -1,12 +1,12 @@
-//! What a match costs beside many battles and many who wait: it is to stay the same.
+//! Benchmarks the cost of a match as the numbers of battles and queued players grow. It should stay constant.
 //!
-//! Run with `cargo bench -p serverv2-machine --bench growth`. In the first table both players of each battle wait for
-//! their next one, so there are twice as many tickets as battles. In the second one all who wait could be paired, if
-//! there were anybody for them: it is what finding a partner costs beside them, and how much more than beside ten. It
-//! prints and judges nothing.
+//! Run with `cargo bench -p serverv2-machine --bench growth`. In the first table, both players of each battle are
+//! queued for their next one, so there are twice as many tickets as battles. In the second, all queued players are
+//! eligible but have no suitable opponent. It shows the cost of finding an opponent in such a queue, and the ratio to a
+//! queue of ten. The benchmark only prints results, and enforces no thresholds.
 
-#![expect(clippy::unwrap_used, reason = "a bench that fails may as well panic here")]
-#![expect(clippy::disallowed_methods, reason = "the machine reads no clock; who measures it does")]
+#![expect(clippy::unwrap_used, reason = "benchmarks may panic on failure")]
+#![expect(clippy::disallowed_methods, reason = "the state machine must not read a clock, but its benchmark does")]
 
 use std::time::{Duration, Instant};
 
@@ -17,7 +17,7 @@ use serverv2_machine::{
     Proposal, RaiseLevel, RequestId, SessionKey, Waiter, Waiting, WallTime, Window,
 };
 
-/// Pairs that are matched beside them, one after the other.
+/// Number of matches to time, one after another.
 const MATCHES: u32 = 2_000;
 
 #[derive(Default)]
@@ -69,17 +69,17 @@ impl World {
 
 fn player(number: u32) -> PlayerId {
     let mut entropy = [0; 32];
-    // Six bits of a byte make a letter.
+    // Six bits of each byte determine one character of the id.
     (0..6).for_each(|at| entropy[at] = (number >> (6 * at) & 63) as u8);
     PlayerId(NanoId::from_entropy(&entropy))
 }
 
-/// Players whom nobody else may meet: in a line of first come, blocks keep no more apart than about twice as many as one
-/// may block. Whoever waits beside them does so with several sessions.
+/// Number of distinct unmatchable players in a first-come queue. Blocks can keep apart only about twice as many players
+/// as one player may block, so larger queues use several sessions per player.
 const APART: u32 = 200;
 
-/// What it costs to find a partner in a line in which so many have found none. By rating they are out of reach; in a line
-/// of first come nobody may meet them.
+/// Measures the time to find an opponent in a queue that holds `waiting` unmatched tickets. In a rated queue their
+/// ratings are out of range, and in a first-come queue they are blocked.
 fn match_beside(waiting: u32, pairing: Pairing) -> Duration {
     let (is_rated, now) = (pairing != Pairing::FirstCome, LogTime(1));
     let mut line = Waiting::default();
@@ -127,7 +127,7 @@ fn beside_others() {
 }
 
 fn beside_battles() {
-    println!("{:>8} {:>8} {:>10}", "battles", "waiting", "a match");
+    println!("{:>8} {:>8} {:>10}", "battles", "waiting", "per match");
     for battles in [10, 100, 1_000, 10_000, 45_000] {
         let mut world = World::default();
         let pack = PackRef { engine: "builtin/test".into(), digest: Digest([7; 32]) };

@@ -1,4 +1,4 @@
-//! What applying a proposal gives: an answer for the caller, effects for everyone.
+//! The result of applying a proposal: a reply for the caller, and effects for all nodes.
 
 use std::fmt;
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use crate::ids::{PartyCode, RequestId, RoomId, Seat, TokenId};
 use crate::parties::PartyRefusal;
 use crate::records::Player;
 
-/// The result of one proposal, the same on every node.
+/// The result of one proposal, which is the same on every node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Applied {
-    /// Whose proposal it was.
+    /// The id of the request.
     pub request: RequestId,
-    /// The answer; a repeated request gets the answer of its first time.
+    /// The reply or rejection. A repeated request gets its original outcome.
     pub outcome: Result<Reply, Rejection>,
-    /// What everyone must be told, in order; empty for a repeated request.
+    /// The effects, in order. Empty for a repeated request.
     pub effects: Vec<Effect>,
 }
 
@@ -31,28 +31,28 @@ impl fmt::Display for Applied {
     }
 }
 
-/// All successes. Remembered answers stand in snapshots, so this is append-only too.
+/// A successful reply. Cached replies are stored in snapshots, so this enum is append-only.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reply {
-    /// It happened, and there is nothing more to say.
+    /// The command succeeded, with no further data.
     Done(Done),
-    /// The account as it is now.
+    /// The account in its current state.
     Player(Player),
     /// The session is open.
     Opened(Opened),
-    /// The ticket stands.
+    /// The ticket is queued.
     Queued(Queued),
-    /// The battle that is being left, if there was one.
+    /// The battle that was abandoned, if any.
     Abandoned(Abandoned),
-    /// The input has its number.
+    /// The input was appended and numbered.
     Numbered(Numbered),
-    /// What to sign.
+    /// The tokens to sign.
     Issued(Issued),
-    /// How many sessions were ended.
+    /// The number of sessions that were ended.
     Ended(Ended),
-    /// What became of a sweep.
+    /// The result of a sweep.
     Swept(Swept),
-    /// The party, and its battle.
+    /// The private room, and its battle.
     InParty(InParty),
 }
 
@@ -84,50 +84,50 @@ impl fmt::Display for Reply {
     }
 }
 
-/// It happened.
+/// Reply of a command that returns no data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Done;
 
-/// The session is open.
+/// Reply to opening a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Opened {
-    /// Its running battle, if it has one.
+    /// The session's seat in a running battle, if it has one.
     pub seat: Option<(RoomId, Seat)>,
 }
 
-/// The ticket stands.
+/// Reply to joining a queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Queued {
-    /// Whether the session had a ticket before.
+    /// Whether the session already had a ticket.
     pub again: bool,
 }
 
-/// The battle that is being left.
+/// Reply to abandoning a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Abandoned {
-    /// `None`: there was none to leave.
+    /// The abandoned battle's room, or `None` if there was none.
     pub room: Option<RoomId>,
 }
 
-/// The input has its number in its battle.
+/// Reply to appending an input to a battle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Numbered {
     /// The room.
     pub room: RoomId,
-    /// Counts from 1.
+    /// The input's number, starting at 1.
     pub number: u32,
 }
 
-/// What the shell signs: a pair of tokens and whose they are.
+/// A token pair for the server to sign, with its account.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Issued {
-    /// Whose.
+    /// The account.
     pub player: Player,
     /// The tokens.
     pub pair: TokenPair,
 }
 
-/// The claims of two tokens that belong together. Times are seconds since 1970, as tokens have them.
+/// The claims of an access token and its refresh token. Times are in seconds since the Unix epoch, as in the tokens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TokenPair {
     /// `jti` of the access token.
@@ -153,51 +153,51 @@ impl fmt::Display for TokenPair {
     }
 }
 
-/// How many sessions were ended.
+/// Reply of a command that ends sessions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ended {
-    /// 0: there was none to end.
+    /// Number of sessions that were ended.
     pub sessions: u32,
 }
 
-/// What became of a sweep.
+/// The result of a sweep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Swept {
-    /// How many reports were deleted or closed.
+    /// Number of reports that were deleted or closed.
     pub reports: u32,
-    /// Where to go on; `None`: there is nothing left to sweep now.
+    /// The position at which to continue, or `None` if there is nothing left to sweep.
     pub next: Option<u64>,
 }
 
-/// Where a session is with others.
+/// Reply to opening, joining or starting a private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InParty {
-    /// The party.
+    /// The private room's code.
     pub code: PartyCode,
-    /// The battle that it has just begun, if the server plays it.
+    /// The battle that has just started, if the server runs it.
     pub battle: Option<RoomId>,
 }
 
-/// A refusal: nothing changed, with three exceptions that say so. A value with a stable code, not a
-/// failure. Append-only like [`Reply`].
+/// A rejected command. This is a normal outcome with a stable code, not a failure. The state is unchanged, except where
+/// documented for three variants. Append-only, like [`Reply`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Rejection {
     /// No account has this id.
     #[error("no such player")]
     PlayerUnknown,
-    /// The account exists already.
-    #[error("this player exists already")]
+    /// The account already exists.
+    #[error("this player already exists")]
     PlayerExists,
-    /// The records are full.
+    /// The limit on stored accounts has been reached.
     #[error("no more players can be stored")]
     PlayersFull,
-    /// Names have 1 to 50 characters.
-    #[error("a name has 1 to 50 characters")]
+    /// The name is not 1 to 50 characters long.
+    #[error("a name must have 1 to 50 characters")]
     NameInvalid,
-    /// The session isn't connected, or by another socket now.
-    #[error("the session is not connected by this socket")]
+    /// The session is not connected, or is now connected through another socket.
+    #[error("the session is not connected through this socket")]
     SessionGone,
-    /// No more sessions can be opened.
+    /// The session limit has been reached.
     #[error("too many sessions")]
     SessionsFull,
     /// The queue is full.
@@ -206,99 +206,100 @@ pub enum Rejection {
     /// The team is too large.
     #[error("the team is too large")]
     TeamTooLarge,
-    /// No pack is active, or not all of it is here yet, so nobody can be paired.
+    /// No pack is active, or it is not completely stored yet, so no players can be paired.
     #[error("no pack is active")]
     NoPack,
-    /// A live node lacks the pack or the level.
-    #[error("not every live node has it")]
+    /// A live node lacks the pack or the feature level.
+    #[error("not available on every live node")]
     NotEverywhere,
-    /// No such room, or it is gone.
+    /// The room does not exist, or has been removed.
     #[error("no such room")]
     RoomUnknown,
-    /// The session has no seat in this room, or not that one.
+    /// The session has no seat in this room, or a different one.
     #[error("not this session's seat")]
     NotSeated,
     /// The battle is over.
     #[error("the battle is over")]
     BattleOver,
-    /// The battle had too many inputs; this one aborted it.
+    /// The battle exceeded its input limit. This input aborted it.
     #[error("the battle has too many inputs")]
     InputsFull,
-    /// The input is too large or not one a player may send, or a name in the command is too long.
+    /// The input is too large or not one that a player may send, or a name in the command is too long.
     #[error("not a valid input")]
     InputInvalid,
-    /// Another input came in between; compute again.
-    #[error("computed after an input that is not the last one")]
+    /// Another input was appended in the meantime. The caller must recompute.
+    #[error("computed from an outdated input")]
     Overtaken,
-    /// The process that asked has a successor or was counted out; it must start a new incarnation.
-    #[error("this process of the node does not count any more")]
+    /// The requesting process has been superseded or marked dead. It must start a new incarnation.
+    #[error("this node process has been superseded or marked dead")]
     StaleIncarnation,
-    /// The request was answered and its answer forgotten on its node's own word.
-    #[error("this request was answered before")]
+    /// The request was already applied, and its node has allowed the cached reply to be discarded.
+    #[error("this request was already applied")]
     StaleRequest,
     /// The node has too many requests in flight.
     #[error("too many requests in flight")]
     WindowFull,
-    /// Too many nodes or packs.
+    /// The limit on nodes or packs has been reached.
     #[error("too many nodes or packs")]
     NodesFull,
-    /// The process that asked has not said `NodeUp`; it may do so and ask again.
+    /// The requesting process has not registered with `NodeUp`. It can do so and retry.
     #[error("this process is not registered")]
     NodeUnknown,
-    /// The client used this request id for something else.
+    /// The client already used this request id for a different command.
     #[error("this request id was used for another command")]
     KeyReused,
-    /// The token's family was revoked, or it belongs to somebody else.
+    /// The token's family was revoked, or the token belongs to another player.
     #[error("the token is revoked")]
     TokenRevoked,
-    /// The refresh token was exchanged before, and not just now: somebody has a copy, so all tokens of
-    /// its family are revoked from here on.
-    #[error("the refresh token was used before; its family is revoked")]
+    /// The refresh token was already exchanged, and not just now. It must have been copied, so this revokes all tokens
+    /// of its family.
+    #[error("the refresh token was already used; its family is revoked")]
     TokenReused,
-    /// No more revocations can be kept.
+    /// The limit on stored revocations has been reached.
     #[error("too many revocations")]
     RevocationsFull,
-    /// The address belongs to another player.
-    #[error("the address belongs to another player")]
+    /// The email address belongs to another player.
+    #[error("the email address belongs to another player")]
     EmailTaken,
-    /// The address belongs to nobody, or the player has none.
-    #[error("no address is bound")]
+    /// The email address belongs to no player, or the player has no email address.
+    #[error("no email address is bound")]
     EmailUnbound,
-    /// There is no such code, or not any more. A wrong code counts as a try, and the last try voids the
-    /// right one.
-    #[error("not the code")]
+    /// The code is wrong, or no longer valid. A wrong code counts as an attempt, and the last attempt invalidates the
+    /// correct code.
+    #[error("invalid code")]
     CodeInvalid,
-    /// The last code for this address and purpose is too young.
-    #[error("the last code is too young")]
+    /// The previous code for this email address and purpose was created too recently.
+    #[error("the previous code was requested too recently")]
     CodeTooSoon,
-    /// Too many codes were asked for, for this address or by this source.
-    #[error("too many codes were asked for")]
+    /// Too many codes were requested for this email address or from this source.
+    #[error("too many codes were requested")]
     CodesLimited,
-    /// The player is registered, and no token was shown.
-    #[error("the player is registered and has shown no token")]
+    /// The player is registered, and no token was provided.
+    #[error("the player is registered, so a token is required")]
     TokenRequired,
-    /// No more codes can be kept.
+    /// The limit on stored codes has been reached.
     #[error("too many codes")]
     CodesFull,
-    /// This cluster keeps its accounts elsewhere: in its own records, or in one database.
-    #[error("the cluster keeps its accounts elsewhere")]
+    /// The command does not match where this cluster stores its accounts: in its own records, or in an external
+    /// database.
+    #[error("the cluster stores its accounts elsewhere")]
     RecordsElsewhere,
-    /// This room has no report, or not any more.
+    /// This room has no report, or it has expired.
     #[error("no such report")]
     ReportUnknown,
-    /// No more packs can be kept, and each one that there is may still be needed.
+    /// The limit on stored packs has been reached, and all of them may still be needed.
     #[error("too many packs are stored, and all of them are needed")]
     PacksFull,
-    /// It can't be done in this party, or not by this session.
+    /// The action is not allowed in this private room, or not for this session.
     #[error("{0}")]
     Party(PartyRefusal),
-    /// The player has blocked as many as he may.
+    /// The player has reached the limit on blocked players.
     #[error("too many players are blocked")]
     BlocksFull,
-    /// The player may not play, or nobody from where he comes.
+    /// The player or their network is banned.
     #[error("the player is banned")]
     Banned,
-    /// No more bans can be kept.
+    /// The limit on stored bans has been reached.
     #[error("too many bans")]
     BansFull,
 }
@@ -310,7 +311,7 @@ impl From<PartyRefusal> for Rejection {
 }
 
 impl Rejection {
-    /// The stable code under which callers and logs know it.
+    /// Returns the stable error code, as used by callers and in logs.
     pub fn code(&self) -> &'static str {
         match self {
             Self::PlayerUnknown => "PLAYER_NOT_FOUND",
@@ -356,7 +357,8 @@ impl Rejection {
     }
 }
 
-/// A reply of another command's type: the log and the caller disagree about a request id. A defect.
+/// Error returned when a reply has another command's type. It means that the Raft log and the caller disagree about a
+/// request id, which is a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the reply belongs to another command: {0:?}")]
 pub struct Unexpected(pub Box<Reply>);
@@ -395,13 +397,13 @@ replies! {
     InParty,
 }
 
-/// An entry as applied, handed to everyone who follows the effect feed.
+/// An applied entry, as delivered to subscribers of the effect feed.
 #[derive(Clone, Debug)]
 pub struct AppliedEntry {
-    /// Position in the log.
+    /// Index in the Raft log.
     pub index: u64,
     /// Term of the leader that appended it.
     pub term: u64,
-    /// One for each proposal, in order.
+    /// The result of each proposal, in order.
     pub applied: Arc<[Applied]>,
 }

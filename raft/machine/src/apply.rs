@@ -1,14 +1,13 @@
-//! The machine at work: takes proposals in log order, gives answers and effects.
+//! Applies proposals to the state machine in log order, producing replies and effects.
 //!
-//! One proposal goes through these steps, the same on every node:
+//! Each proposal goes through these steps, identically on every node:
 //!
-//! 1. The clock moves to the proposal's `at`, never back.
-//! 2. A request that was answered before gets that answer; one that may no longer act is refused
-//!    ([`crate::state::dedup`]). Neither has effects.
-//! 3. Whatever is due by now happens: graces end, old rooms are aborted, ended ones removed. So a
-//!    command never sees a state that should be over, whether or not a [`Tick`](crate::Tick) came
-//!    before it.
-//! 4. The command does what stands in the file of its family ([`crate::commands`]).
+//! 1. Log time advances to the proposal's `at`. It never goes backwards.
+//! 2. A duplicate request gets its cached reply, and a stale one is rejected ([`crate::state::dedup`]). Neither has
+//!    effects.
+//! 3. Due timers fire: grace periods expire, old rooms are aborted, and ended rooms are removed. A command therefore
+//!    never sees expired state, whether or not a [`Tick`](crate::Tick) preceded it.
+//! 4. The command is applied ([`crate::commands`]).
 //! 5. Tickets are paired until no pair is left.
 
 use crate::applied::Applied;
@@ -18,7 +17,7 @@ use crate::records::Records;
 use crate::state::{Machine, Position, Turn};
 
 impl Machine {
-    /// Applies a whole entry: its floors first, then its proposals in order, one answer for each.
+    /// Applies an entry: first its floors, then its proposals in order. Returns one result per proposal.
     pub fn apply_entry(
         &mut self,
         records: &mut dyn Records,
@@ -34,7 +33,7 @@ impl Machine {
             .collect()
     }
 
-    /// Applies one proposal: see the module for the steps.
+    /// Applies one proposal: deduplicates it, fires due timers, runs the command and pairs tickets.
     pub fn apply(
         &mut self,
         records: &mut dyn Records,

@@ -1,8 +1,8 @@
-//! Bans: players who may not play, and networks from which nobody may. They stand among the records whoever keeps the
-//! accounts, so each node knows them, and no outage lifts one.
+//! Bans of players and networks. They are stored in the cluster's records even if accounts are external, so every node
+//! has them and an outage cannot lift one.
 //!
-//! An index has them by their ends. Those that are over are removed with the next ban, a few at a time, and don't count
-//! until then.
+//! An index orders them by expiry. Expired bans have no effect, and are removed a few at a time whenever a ban is
+//! changed.
 
 use core::net::IpAddr;
 use std::sync::Arc;
@@ -16,15 +16,15 @@ use crate::limits::{BANS_MAX, BANS_SWEPT_MAX};
 use crate::networks::{MAPPED_BITS, Network, bits_of, is_mapped};
 use crate::records::{BAN_KEY, Counter, Kind, Order, Records, counter_key, number, read_number};
 
-/// Names the format of a stored ban.
+/// Format version of a stored ban.
 const BAN_FORMAT: u8 = 1;
 
-/// Who is banned.
+/// The target of a ban.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Banned {
-    /// A player, from wherever he comes.
+    /// A player, from any IP address.
     Player(PlayerId),
-    /// Everybody who comes from there.
+    /// All clients in a network.
     Network(Network),
 }
 
@@ -40,13 +40,13 @@ impl std::fmt::Display for Banned {
 /// A ban.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ban {
-    /// Since when.
+    /// The start of the ban.
     pub since: WallTime,
-    /// Until when; `None`: until somebody lifts it.
+    /// The expiry, or `None` if the ban lasts until it is lifted.
     pub until: Option<WallTime>,
-    /// Why, for the banned and for operators.
+    /// The reason, shown to the banned player and to operators.
     pub reason: Arc<str>,
-    /// Who has said so.
+    /// The operator who issued the ban.
     pub by: Arc<str>,
 }
 
@@ -56,7 +56,7 @@ impl Ban {
     }
 }
 
-/// No id of a player begins with it, so networks stand before all players.
+/// Key prefix of network bans. No player id starts with it, so networks sort before all players.
 const OF_NETWORK: u8 = 0;
 
 fn subject(banned: Banned) -> [u8; BAN_KEY] {
@@ -92,28 +92,28 @@ fn read(records: &dyn Records, value: &[u8]) -> Ban {
     codec::decode_record(BAN_FORMAT, value).unwrap_or_else(|error| records.unreadable(&error))
 }
 
-/// The bans among the records.
+/// A read-only view of the bans in the records.
 #[derive(Clone, Copy)]
 pub struct BansView<'a>(&'a dyn Records);
 
 impl<'a> BansView<'a> {
-    /// Of these records.
+    /// Creates a view of these records.
     pub fn of(records: &'a dyn Records) -> Self {
         Self(records)
     }
 
-    /// How many there are, those included that are over and not removed yet.
+    /// Returns the number of bans, including expired ones that have not been removed yet.
     pub fn count(self) -> u64 {
         self.0.get(&counter_key(Counter::Bans)).map_or(0, |value| read_number(&value))
     }
 
-    /// The ban of exactly this player or network, if it holds.
+    /// Returns the active ban of exactly this player or network, if any.
     pub fn get(self, of: Banned, now: WallTime) -> Option<Ban> {
         let value = self.0.get(&key(of))?;
         Some(read(self.0, &value)).filter(|ban| ban.holds(now))
     }
 
-    /// The ban of the smallest banned network that has this address.
+    /// Returns the active ban of the smallest network that contains this IP address.
     pub fn of_address(self, address: IpAddr, now: WallTime) -> Option<(Network, Ban)> {
         let address = bits_of(address);
         let (first, _) = Kind::BAN.span(&[&[OF_NETWORK]]);
@@ -129,7 +129,7 @@ impl<'a> BansView<'a> {
                 }
                 network.bits().checked_sub(1)?
             } else {
-                // Whatever has the address and begins before this one has this one, too.
+                // Any earlier network that contains the address must also contain this one.
                 u8::try_from((network.base() ^ address).leading_zeros()).ok()?
             };
             if is_mapped(address) && longest < MAPPED_BITS {
@@ -139,13 +139,13 @@ impl<'a> BansView<'a> {
         }
     }
 
-    /// Whoever of them is banned, if he comes from there.
+    /// Returns the active ban of the player or, failing that, of their IP address.
     pub fn find(self, player: PlayerId, address: Option<IpAddr>, now: WallTime) -> Option<Ban> {
         let of_address = || Some(self.of_address(address?, now)?.1);
         self.get(Banned::Player(player), now).or_else(of_address)
     }
 
-    /// Those that hold, networks first, from behind this one on.
+    /// Returns up to `limit` active bans after the given one, networks first.
     pub fn after(self, after: Option<Banned>, limit: usize, now: WallTime) -> Vec<(Banned, Ban)> {
         let (first, last) = Kind::BAN.span(&[]);
         let from = after.map_or(first, key);
@@ -157,7 +157,8 @@ impl<'a> BansView<'a> {
     }
 }
 
-/// Stores a ban in the place of an earlier one, or lifts it. No: there are too many.
+/// Stores a ban, replacing any earlier one, or lifts it with `None`. Returns false if the limit on bans has been
+/// reached.
 pub(crate) fn set(records: &mut dyn Records, of: Banned, ban: Option<&Ban>, now: WallTime) -> bool {
     sweep(records, now);
     let before = records.get(&key(of)).map(|value| read(records, &value));
@@ -183,7 +184,7 @@ fn recount(records: &mut dyn Records, by: i64) {
     }
 }
 
-/// Removes some of those that are over.
+/// Removes a batch of expired bans.
 fn sweep(records: &mut dyn Records, now: WallTime) {
     let (first, _) = Kind::BAN_END.span(&[]);
     let (_, last) = Kind::BAN_END.span(&[&now.0.to_be_bytes()]);
@@ -212,7 +213,7 @@ mod tests {
     }
 
     fn network() -> impl Strategy<Value = Network> {
-        // Few different addresses, so that networks lie in each other.
+        // Use few distinct addresses, so that networks are nested.
         (0..16u128, 0..4u32, 0..=128u8)
             .prop_map(|(bits, shift, width)| Network::new(bits << (124 - 30 * shift), width))
     }
@@ -230,7 +231,7 @@ mod tests {
             }
             let address = core::net::Ipv6Addr::from_bits(of.base()).into();
             let found = BansView::of(&records).of_address(address, WallTime(9)).map(|(it, _)| it);
-            // Whoever came last has said whether it is over.
+            // The last ban of each network decides whether it has expired.
             let mut held = std::collections::BTreeMap::<Network, bool>::new();
             held.extend(networks.iter().copied());
             let having = held.iter().filter(|(it, is_over)| !**is_over && it.contains(address));
@@ -255,7 +256,7 @@ mod tests {
         assert!(set(&mut records, player(1), Some(&ban(None)), WallTime(0)));
         records.set(counter_key(Counter::Bans), Some(number(BANS_MAX)));
         assert!(!set(&mut records, player(2), Some(&ban(None)), WallTime(0)));
-        assert!(set(&mut records, player(1), Some(&ban(Some(9))), WallTime(0)), "it has its place");
+        assert!(set(&mut records, player(1), Some(&ban(Some(9))), WallTime(0)), "replacing a ban needs no new slot");
         assert!(set(&mut records, player(1), None, WallTime(0)));
         assert!(set(&mut records, player(2), Some(&ban(None)), WallTime(0)));
     }
@@ -281,7 +282,7 @@ mod tests {
         let mut records = MemoryRecords::default();
         set(&mut records, player(1), Some(&ban(Some(5))), WallTime(0));
         set(&mut records, player(1), Some(&ban(Some(50))), WallTime(0));
-        // The first one's end lifts nothing.
+        // The first ban's expiry must not lift the second.
         set(&mut records, player(2), None, WallTime(9));
         assert!(BansView::of(&records).get(player(1), WallTime(9)).is_some());
         assert!(BansView::of(&records).get(player(1), WallTime(50)).is_none());

@@ -1,8 +1,8 @@
-//! Checkpoints of scripted battles, stored among the records.
+//! Checkpoints of scripted battles, stored in the records.
 //!
-//! A checkpoint is a replica's state after some input. A node that has to rebuild the battle loads it and replays only the
-//! later inputs. The machine does not look inside, and the inputs remain the source of truth. A room has at most one
-//! checkpoint, which is deleted with the room.
+//! A checkpoint is a replica's state after some input. A node that has to rebuild the battle loads it and replays only
+//! the later inputs. The state machine treats it as opaque, and the inputs remain the source of truth. A room has at
+//! most one checkpoint, which is deleted with the room.
 
 use crate::ids::RoomId;
 use crate::limits::{CHECKPOINTS_BYTES_MAX, RECORD_BYTES_MAX};
@@ -13,7 +13,7 @@ use crate::records::{Counter, Kind, Order, Records, counter_key, number, read_nu
 pub struct Checkpoint {
     /// Number of the last input that it contains.
     pub after: u32,
-    /// As the replica wrote it.
+    /// The state, as serialised by the replica.
     pub bytes: Vec<u8>,
 }
 
@@ -29,7 +29,8 @@ impl Checkpoint {
     }
 }
 
-/// Replaces a room's checkpoint. Does nothing if the stored one is as new, or if all of them together would be too large.
+/// Replaces a room's checkpoint. Does nothing if the stored one is at least as new, or if the total size of all
+/// checkpoints would exceed the limit.
 pub(crate) fn put(records: &mut dyn Records, room: RoomId, after: u32, bytes: &[u8]) {
     let (keys, freed) = stored(records, room);
     let total = total(records).saturating_sub(freed).saturating_add(bytes.len() as u64);
@@ -54,7 +55,7 @@ pub(crate) fn remove(records: &mut dyn Records, room: RoomId) {
     }
 }
 
-/// The keys of a room's pieces, and the size of all pieces.
+/// Returns the keys of a room's checkpoint pieces, and their total size.
 fn stored(records: &dyn Records, room: RoomId) -> (Vec<Vec<u8>>, u64) {
     let (from, to) = span(room);
     let mut bytes = 0;
@@ -68,7 +69,7 @@ fn span(room: RoomId) -> (Vec<u8>, Vec<u8>) {
     Kind::CHECKPOINT.span(&[room.as_str().as_bytes()])
 }
 
-/// A key ends with the input's number and the piece's.
+/// Extracts the input number from a key, which ends with the input number and the piece number.
 fn after_in(key: &[u8]) -> u32 {
     key.last_chunk().map_or(0, |&[a, b, c, d, _piece]| u32::from_be_bytes([a, b, c, d]))
 }

@@ -1,11 +1,11 @@
-//! The two times a proposal carries. The machine reads neither from a clock.
+//! The two timestamps in a proposal. The state machine never reads a clock itself.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Log time in milliseconds: advances with the leader's monotonic clock only, and never while no
-/// leader is known. Deadlines, graces and expiries are measured in it.
+/// Log time, in milliseconds. It advances only with the leader's monotonic clock, and never while there is no leader.
+/// Deadlines, grace periods and expiries are measured in it.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -13,12 +13,12 @@ use serde::{Deserialize, Serialize};
 pub struct LogTime(pub u64);
 
 impl LogTime {
-    /// This many milliseconds later; stops at the end of time instead of wrapping.
+    /// Adds milliseconds, saturating instead of wrapping.
     pub fn plus_ms(self, ms: u64) -> Self {
         Self(self.0.saturating_add(ms))
     }
 
-    /// Milliseconds from `earlier` to here, 0 if it is later.
+    /// Returns the milliseconds since `earlier`, or 0 if that is later.
     pub fn ms_since(self, earlier: Self) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
@@ -30,8 +30,8 @@ impl fmt::Display for LogTime {
     }
 }
 
-/// Wall-clock milliseconds since the Unix epoch, for display and storage. One outcome depends on it: how unsure a
-/// rating becomes in weeks without a battle, in which the cluster may have been down.
+/// Wall-clock time, in milliseconds since the Unix epoch, for display and storage. It also determines how much a
+/// rating's uncertainty grows over weeks without a battle, during which the cluster may have been down.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]

@@ -1,9 +1,8 @@
-//! Bytes of whatever is stored or sent. The only place that knows which encoding is used.
+//! Serialisation of everything that is stored or sent. This is the only module that depends on the encoding.
 //!
-//! Every piece starts with one byte that names its format, so that the encoding can be replaced one
-//! day. Decoding takes any bytes: it checks the length first, stops at a limit, and refuses bytes
-//! that are left over. Its errors are values; what they mean is for the caller to say (a frame of a
-//! peer is refused, a log on disk is broken).
+//! Every encoded value starts with a format byte, so that the encoding can be replaced later. Decoding is safe for
+//! arbitrary bytes: it checks the length first, limits allocation, and rejects trailing bytes. The caller decides what
+//! an error means: a peer's frame is rejected, while a Raft log on disk is corrupt.
 
 use bincode::config;
 use bincode::enc::write::Writer;
@@ -15,45 +14,45 @@ use crate::limits::{
     ENTRY_BYTES_MAX, PENDING_REPORT_BYTES_MAX, RECORD_BYTES_MAX, SNAPSHOT_BYTES_MAX,
 };
 
-/// The decoder counts sizes in memory, which for small numbers are up to eight times those of the
-/// bytes; the bytes themselves are checked before.
+/// Ratio of the decoder's memory limit to the byte limit. The decoder counts in-memory sizes, which for small integers
+/// are up to eight times the encoded size. The encoded length is checked first.
 const MEMORY_FACTOR: usize = 16;
 
-/// Why bytes are no entry or snapshot. The same bytes give the same error again.
+/// Error returned when bytes cannot be decoded. It is deterministic: the same bytes give the same error.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
-    /// Written by a newer build, or not ours at all.
+    /// The data was written by a newer build, or not by this server.
     #[error("unknown format version {0}")]
     UnknownVersion(u8),
-    /// More bytes than there may be.
+    /// The data exceeds the size limit.
     #[error("{len} bytes, at most {max} are allowed")]
     TooLarge {
-        /// How many there are.
+        /// The actual size.
         len: usize,
-        /// How many there may be.
+        /// The limit.
         max: usize,
     },
-    /// No such value was ever written.
+    /// The data is not a valid encoding.
     #[error("malformed: {0}")]
     Malformed(String),
-    /// Needs a behaviour level that this build doesn't have.
-    #[error("behaviour level {level}, this build knows {known}")]
+    /// The data needs a feature level that this build does not support.
+    #[error("feature level {level}, but this build supports up to {known}")]
     UnknownLevel {
-        /// The level in force.
+        /// The active feature level.
         level: u32,
-        /// The highest one known here.
+        /// The highest supported feature level.
         known: u32,
     },
 }
 
-/// Bytes that start with their format.
+/// Encodes a value, prefixed with its format byte.
 pub(crate) fn encode(format: u8, value: &impl Serialize) -> Vec<u8> {
     let mut bytes = Bytes(vec![format]);
     write(value, &mut bytes);
     bytes.0
 }
 
-/// How many bytes a value takes, without format byte.
+/// Returns a value's encoded size, without the format byte.
 pub(crate) fn encoded_len(value: &impl Serialize) -> usize {
     let mut len = Length(0);
     write(value, &mut len);
@@ -89,10 +88,10 @@ pub(crate) fn decode_pending<T: DeserializeOwned>(
     decode::<T, { PENDING_REPORT_BYTES_MAX * MEMORY_FACTOR }>(format, bytes)
 }
 
-/// Writes a value without format byte; the writer must take everything.
+/// Encodes a value without a format byte. The writer must not fail.
 pub(crate) fn write(value: &impl Serialize, to: &mut impl Writer) {
     bincode::serde::encode_into_writer(value, to, config::standard())
-        .expect("our types know their lengths, and our writers take everything");
+        .expect("our types have known lengths, and our writers never fail");
 }
 
 fn decode<T: DeserializeOwned, const LIMIT: usize>(
@@ -100,7 +99,7 @@ fn decode<T: DeserializeOwned, const LIMIT: usize>(
     bytes: &[u8],
 ) -> Result<T, CodecError> {
     let malformed = |error: String| CodecError::Malformed(error);
-    let (first, rest) = bytes.split_first().ok_or_else(|| malformed("no bytes".into()))?;
+    let (first, rest) = bytes.split_first().ok_or_else(|| malformed("empty input".into()))?;
     if *first != format {
         return Err(CodecError::UnknownVersion(*first));
     }
@@ -108,7 +107,7 @@ fn decode<T: DeserializeOwned, const LIMIT: usize>(
     let (value, read) = bincode::serde::decode_from_slice(rest, config)
         .map_err(|error| malformed(error.to_string()))?;
     if read != rest.len() {
-        return Err(malformed(format!("{} bytes left over", rest.len() - read)));
+        return Err(malformed(format!("{} trailing bytes", rest.len() - read)));
     }
     Ok(value)
 }

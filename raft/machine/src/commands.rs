@@ -1,12 +1,12 @@
-//! Everything that can be asked of the machine.
+//! All commands of the state machine.
 //!
-//! Each family of commands has a file. There a command stands as a whole: its struct, how transcripts show it
-//! (`Display`), and its [`Rule`]: its numbers, its behaviour level, and what it does. The table below lists all of
-//! them with their replies; [`Command`] and whatever has to know every command is made of it.
+//! Each family of commands has its own file. It holds everything about a command: the struct, its `Display` form for
+//! transcripts, and its [`Rule`] implementation, with its numeric ids, feature level and behaviour. The table below
+//! lists all commands with their replies. [`Command`], and all code that must cover every command, is generated from
+//! it.
 //!
-//! **Append-only.** Lines of the table and fields of the structs never change, never move and
-//! never go: they stand in logs. What has to change becomes a new command at the end. Golden bytes
-//! in `testdata/` prove it.
+//! **Append-only.** Rows of the table and fields of the structs are stored in Raft logs, so they must never be changed,
+//! moved or removed. To change a command, add a new one at the end. Golden bytes in `testdata/` enforce this.
 
 use std::fmt;
 
@@ -55,7 +55,7 @@ pub use tick::*;
 pub use tokens::*;
 
 table::commands! {
-    /// What is asked. See the module's rule before touching it.
+    /// A state machine command. Append-only: never change, move or remove a variant.
     pub enum Command {
         NodeUp => Done,
         NodeGone => Done,
@@ -114,57 +114,57 @@ table::commands! {
     }
 }
 
-/// A command with its own type of reply: what a caller gets is never a match with an unreachable arm.
+/// A command with its own reply type, so that callers need no match with unreachable arms.
 pub trait Request: Into<Command> + fmt::Display {
-    /// What a success says.
+    /// The reply on success.
     type Reply: TryFrom<Reply, Error = Unexpected>;
 }
 
-/// What makes a command of a struct, in the file of its family.
+/// The definition of a command, implemented in the file of its family.
 pub(crate) trait Rule: Request {
-    /// Its line in the table, from 0: by this number entries know it.
+    /// The command's row in the table, starting at 0. Identifies it in Raft log entries.
     const POSITION: u32;
 
-    /// By this number remembered answers know it. No two commands have the same.
+    /// Identifies the command in cached replies. Must be unique.
     const KIND: u8;
 
-    /// The lowest behaviour level at which it may be proposed: see `levels.rs`.
+    /// The lowest feature level at which the command may be proposed. See `levels.rs`.
     const LEVEL: u32;
 
-    /// The same for this one, where a value in it came later than the command.
+    /// Returns the feature level that this instance needs. Override it if a field value is newer than the command.
     fn since_level(&self) -> u32 {
         Self::LEVEL
     }
 
-    /// Where a cluster must keep its accounts for it.
+    /// The account storage that the command requires.
     const ACCOUNTS: Accounts = Accounts::Anywhere;
 
-    /// Whether it may be as large as [`crate::limits::REPORT_BYTES_MAX`] and needs an entry of its own.
+    /// Whether the command may be as large as [`crate::limits::REPORT_BYTES_MAX`], and so needs its own entry.
     const IS_LARGE: bool = false;
 
-    /// What it does.
+    /// Applies the command.
     fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Self::Reply, Rejection>;
 }
 
-/// Where accounts are kept, as far as a command depends on it.
+/// The account storage that a command requires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Accounts {
-    /// It has nothing to do with them.
+    /// The command does not use accounts.
     Anywhere,
-    /// It reads or writes those among the records.
+    /// The command reads or writes accounts in the cluster's records.
     Here,
-    /// It brings what a database knows.
+    /// The command carries account data from an external database.
     Outside,
 }
 
 impl Command {
-    /// Does what is asked, if it may be asked of this cluster.
+    /// Applies the command, if the cluster's feature level and account storage allow it.
     pub(crate) fn apply(
         &self,
         machine: &mut Machine,
         turn: &mut Turn<'_>,
     ) -> Result<Reply, Rejection> {
-        // No proposer gets this far below a command's level; if one did, the answer would be the same everywhere.
+        // Proposers check the feature level first. Checking it again here keeps the result the same on every node.
         if self.since_level() > machine.level {
             return Err(Rejection::NotEverywhere);
         }

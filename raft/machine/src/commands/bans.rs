@@ -1,4 +1,4 @@
-//! Bans: they are said, and lifted. What they are stands in [`crate::bans`].
+//! Commands that issue and lift bans. Storage is in [`crate::bans`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,17 +16,17 @@ use crate::limits::BAN_TEXT_BYTES_MAX;
 use crate::state::sessions::Session;
 use crate::state::{Machine, Turn};
 
-/// Let a player play no more, or nobody from a network. Whoever it is about is disconnected, and loses his battle: he can't come
-/// back to it. An earlier ban of the same is replaced.
+/// Bans a player or a network, replacing any earlier ban of the same target. Affected players are disconnected and lose
+/// their battles, since they cannot reconnect.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PutBan {
-    /// Who.
+    /// The player or network to ban.
     pub whom: Banned,
-    /// Until when; `None`: until somebody lifts it.
+    /// The expiry, or `None` if the ban lasts until it is lifted.
     pub until: Option<WallTime>,
-    /// Why.
+    /// The reason.
     pub reason: Arc<str>,
-    /// Who says so.
+    /// The operator who issued the ban.
     pub by: Arc<str>,
 }
 
@@ -50,7 +50,7 @@ impl Rule for PutBan {
                 let is_there = |socket: &Session| {
                     socket.address.parse().is_ok_and(|address| network.contains(address))
                 };
-                // An older socket would have the session again as soon as the newer one closes.
+                // Check older sockets too: one would take over the session as soon as the newest closes.
                 let from_there = |(key, newest): (SessionKey, &Session)| {
                     let older = machine.sessions.older.of(&key);
                     (is_there(newest) || older.iter().any(is_there)).then_some(key)
@@ -74,10 +74,10 @@ impl fmt::Display for PutBan {
     }
 }
 
-/// Let a player or a network play again. Says nothing of whether there was a ban.
+/// Lifts the ban of a player or a network. The reply is the same whether or not there was a ban.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LiftBan {
-    /// Who.
+    /// The player or network.
     pub whom: Banned,
 }
 

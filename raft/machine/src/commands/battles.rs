@@ -1,11 +1,11 @@
-//! Battles: what players and replicas may say of one.
+//! Commands that players and replicas send about a battle.
 //!
-//! What an input means only the engines know, which run outside. So whoever computes something from
-//! a battle says after which input, and is refused (`Overtaken`) if another one came in between. The
-//! first recorded end wins, whoever computed it.
+//! Only the engines, which run outside the state machine, interpret inputs. A command computed from a battle's state
+//! therefore names the last input that it saw, and is rejected (`Overtaken`) if another has been appended since. The
+//! first recorded end wins, whichever replica computed it.
 //!
-//! A `Leave` is always the last input. Refusing what comes later (`BattleOver`) keeps an opponent from
-//! overtaking the end again and again.
+//! A `Leave` is always the last input. Rejecting later ones (`BattleOver`) stops an opponent from repeatedly overtaking
+//! the end.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,14 +23,14 @@ use crate::reports::{ReportId, Store as _, Writer};
 use crate::state::rooms::Room;
 use crate::state::{Machine, Turn};
 
-/// Before a session queues: leave the battle that it has inherited and does not know of (design
-/// section 5, *Grace*): one it was bound to in place of a lost session, or, for a client without a
-/// session id of its own, one in grace at the same address. Replies which, if there is one.
+/// Abandons a battle that a session has inherited without knowing it, before the session queues (design section 5,
+/// *Grace*). This is a battle to which it was bound in place of a lost session or, for a client without its own session
+/// id, one in its grace period at the same IP address. The reply names the battle, if there is one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbandonBattle {
-    /// Who.
+    /// The session.
     pub session: SessionKey,
-    /// The connection it came by.
+    /// The socket that sent the request.
     pub socket: SocketId,
 }
 
@@ -57,12 +57,12 @@ impl fmt::Display for AbandonBattle {
     }
 }
 
-/// A player's input to the battle of its room.
+/// Appends a player's input to their battle.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppendInput {
-    /// Who; the seat named in the input must be this session's.
+    /// The sender. The seat in the input must be this session's.
     pub session: SessionKey,
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
     /// `Ready`, `Select`, `StartAnimation` or `EndAnimation`.
     pub input: Input,
@@ -96,7 +96,7 @@ impl fmt::Display for AppendInput {
     }
 }
 
-/// Who sends this, if it is something that a player may send.
+/// Returns the sender's seat, or rejects an input that a player may not send.
 fn sender(input: &Input) -> Result<Seat, Rejection> {
     match input {
         Input::Ready(by) | Input::EndAnimation { by, .. } => Ok(*by),
@@ -106,12 +106,12 @@ fn sender(input: &Input) -> Result<Seat, Rejection> {
     }
 }
 
-/// The battle's `wake_at` has passed. Applied only if `after` is still the last input.
+/// Appends a tick because the battle's `wake_at` has passed. Applied only if `after` is still the last input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TickBattle {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
-    /// Number of the input it was computed after.
+    /// Number of the last input that the replica had applied.
     pub after: u32,
 }
 
@@ -135,16 +135,17 @@ impl fmt::Display for TickBattle {
     }
 }
 
-/// A replica has seen the end. Applied only if `after` is still the last input; the first one wins.
+/// Ends a battle with the result that a replica computed. Applied only if `after` is still the last input. The first
+/// one wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct EndBattle {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
-    /// Number of the input it was computed after.
+    /// Number of the last input that the replica had applied.
     pub after: u32,
-    /// Who won and why.
+    /// The winner and the reason.
     pub outcome: Outcome,
-    /// Of all events of the battle.
+    /// Digest of all events of the battle.
     pub digest: Digest,
 }
 
@@ -153,7 +154,7 @@ impl Rule for EndBattle {
     const KIND: u8 = 13;
     const LEVEL: u32 = 1;
 
-    /// An older build can't read the newer reason.
+    /// Older builds cannot decode `EndReason::Rules`.
     fn since_level(&self) -> u32 {
         if self.outcome.reason == EndReason::Rules { PACKS_LEVEL } else { Self::LEVEL }
     }
@@ -172,12 +173,13 @@ impl fmt::Display for EndBattle {
     }
 }
 
-/// A replica can't go on (the set-up or an input breaks the engine). Applied only if `after` is still the last input.
+/// Aborts a battle because its setup or an input makes the engine fail. Applied only if `after` is still the last
+/// input.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbortBattle {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
-    /// Number of the input it was computed after.
+    /// Number of the last input that the replica had applied.
     pub after: u32,
 }
 
@@ -199,14 +201,15 @@ impl fmt::Display for AbortBattle {
     }
 }
 
-/// [`AbortBattle`] by somebody who knows why: a studio's rules have failed. The battle's report tells its author.
+/// Like [`AbortBattle`], for an error in scripted rules. The error is stored in the battle's report, for the rules'
+/// author.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailBattle {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
-    /// Number of the input it was computed after.
+    /// Number of the last input that the replica had applied.
     pub after: u32,
-    /// What went wrong; cut after [`FAULT_BYTES_MAX`], and an empty text says nothing.
+    /// The error text. It is truncated to [`FAULT_BYTES_MAX`], and ignored if empty.
     pub why: Arc<str>,
 }
 
@@ -232,17 +235,17 @@ impl fmt::Display for FailBattle {
     }
 }
 
-/// What a replica makes of a battle up to one of its inputs, for the other replicas to compare theirs
-/// with. Changes nothing: the machine can't tell who is right.
+/// Publishes a replica's digest of a battle up to one input, for the other replicas to compare with their own. Changes
+/// no state, because the state machine cannot tell which replica is correct.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StateDigest {
-    /// Which room.
+    /// The battle's room.
     pub room: RoomId,
     /// Number of the input.
     pub number: u32,
-    /// Of all events up to it.
+    /// Digest of all events up to that input.
     pub digest: Digest,
-    /// Whether the replica was rebuilt from the inputs because it differed.
+    /// Whether the replica was rebuilt from the inputs after a mismatch.
     pub rebuilt: bool,
 }
 
@@ -278,7 +281,7 @@ pub(super) fn open_battle(machine: &Machine, id: RoomId) -> Result<&Room, Reject
     if room.is_live() { Ok(room) } else { Err(Rejection::BattleOver) }
 }
 
-/// The battle, if nothing came in after this input.
+/// Returns the battle, if `after` is still its last input.
 fn battle_after(machine: &Machine, id: RoomId, after: u32) -> Result<&Room, Rejection> {
     let room = open_battle(machine, id)?;
     if room.last_number() == after { Ok(room) } else { Err(Rejection::Overtaken) }

@@ -1,5 +1,5 @@
-//! Commands that name the pack which their teams were checked for. No battle begins with a team that was checked for
-//! another pack than its own: see [`crate::state::checks`].
+//! Commands that name the pack against which their teams were validated. A battle never starts with a team that was
+//! validated against a different pack. See [`crate::state::checks`].
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,14 +19,15 @@ use crate::parties::{Member, PartyRefusal};
 use crate::ratings::Rating;
 use crate::state::{Machine, Turn};
 
-/// Put a session in a line. If another pack has become active since its team was checked, the ticket is held.
+/// Adds a session to a queue. If another pack has been activated since its team was validated, the ticket is put on
+/// hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JoinChecked {
-    /// Who, with what, and where.
+    /// The session, its team and the queue.
     pub join: JoinLine,
-    /// The pack that the team was checked for, and that the line is from.
+    /// The pack against which the team was validated, and which defines the queue.
     pub pack: PackRef,
-    /// Which rule set the client asked for.
+    /// The rule set that the client requested.
     pub choice: RuleSetChoice,
 }
 
@@ -53,34 +54,35 @@ impl fmt::Display for JoinChecked {
     }
 }
 
-/// Decide a held ticket. Does nothing if the ticket is no longer that one, or the pack no longer the active one.
+/// Readmits or drops a ticket that is on hold. Does nothing if the ticket has been replaced, or the pack is no longer
+/// active.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecheckTicket {
-    /// Whose.
+    /// The ticket's session.
     pub session: SessionKey,
-    /// The place of the ticket that was checked.
+    /// The queue position of the ticket that was validated.
     pub place: u64,
-    /// The pack that it was checked for.
+    /// The pack against which it was validated.
     pub pack: PackRef,
-    /// How it goes on waiting, or the text for the player whose ticket is dropped.
+    /// The ticket's new values, or the message for the player if it is dropped.
     pub verdict: Result<Readmission, Arc<str>>,
 }
 
-/// What a ticket has under a new pack.
+/// A ticket's values under a new pack.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Readmission {
-    /// The team as that pack's engine takes it.
+    /// The team, in the form that the pack's engine accepts.
     pub team: Arc<str>,
-    /// The clocks of its rule set there.
+    /// The clocks of its rule set in that pack.
     pub clocks: Clocks,
-    /// The line of that rule set.
+    /// The queue of that rule set.
     pub line: Line,
-    /// As [`JoinLine::known`].
+    /// See [`JoinLine::known`].
     pub known: Option<Rating>,
 }
 
 impl RecheckTicket {
-    /// Cuts the text of a refusal to [`REFUSAL_BYTES_MAX`].
+    /// Creates the command, truncating a rejection message to [`REFUSAL_BYTES_MAX`].
     pub fn new(
         session: SessionKey,
         place: u64,
@@ -141,29 +143,29 @@ impl fmt::Display for RecheckTicket {
     }
 }
 
-/// Let a party's battle begin, unless the pack or a team has changed since the teams were checked.
+/// Starts a private room's battle, unless the pack or a team has changed since the teams were validated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StartCheckedParty {
     /// The host, their team, and the rule set.
     pub start: StartParty,
-    /// The pack that all teams were checked for.
+    /// The pack against which all teams were validated.
     pub pack: PackRef,
     /// The teams of the players other than the host.
     pub others: Vec<CheckedTeam>,
 }
 
-/// A party member's team that has passed.
+/// The validated team of a member of a private room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckedTeam {
     player: PlayerId,
-    /// Of the text that the party had for this player.
+    /// Digest of the team text that the private room stored for this player.
     stored: Digest,
-    /// The same team as the pack's engine takes it.
+    /// The same team, in the form that the pack's engine accepts.
     team: Arc<str>,
 }
 
 impl CheckedTeam {
-    /// The check of `stored` has given `team`.
+    /// Records that validating `stored` produced `team`.
     pub fn new(player: PlayerId, stored: &str, team: Arc<str>) -> Self {
         Self { player, stored: digest(stored), team }
     }

@@ -1,5 +1,5 @@
-//! Verification codes: one is made and mailed, and somebody gives it. What counts stands in
-//! [`crate::state::codes`]. Addresses are nobody's business who reads a transcript: `Display` leaves them out.
+//! Commands that create and check email verification codes. The validity rules are in [`crate::state::codes`].
+//! `Display` omits email addresses, to keep them out of transcripts.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,21 +14,22 @@ use crate::input::CodeHash;
 use crate::state::codes::{CodeLimits, Purpose};
 use crate::state::{Machine, Turn};
 
-/// From here on this is the code of an address and purpose, and an older one is void. It is to be mailed
-/// once this is applied.
+/// Sets the code for an email address and purpose, invalidating any older one. The caller emails the code once this is
+/// applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CreateCode {
-    /// Where it is sent.
+    /// The recipient.
     pub email: Email,
-    /// What it is good for.
+    /// The code's purpose.
     pub purpose: Purpose,
-    /// Who wants to bind the address; needed for that purpose, and the code is not tied to it.
+    /// The player who wants to bind the email address. Required for that purpose, but the code is not tied to the
+    /// player.
     pub player: Option<PlayerId>,
-    /// Whoever asks, as far as the network tells: for the limit.
+    /// The requester's network address, for rate limiting.
     pub source: Arc<str>,
-    /// The code.
+    /// The hash of the code.
     pub hash: CodeHash,
-    /// How many there may be.
+    /// The rate limits.
     pub limits: CodeLimits,
 }
 
@@ -60,14 +61,14 @@ impl fmt::Display for CreateCode {
     }
 }
 
-/// Whether this is the code. A wrong one counts, which is why this is a command.
+/// Checks a code. This is a command because a wrong code counts as an attempt.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckCode {
-    /// Where it was sent.
+    /// The email address to which the code was sent.
     pub email: Email,
-    /// What it should be good for.
+    /// The expected purpose.
     pub purpose: Purpose,
-    /// The code as given.
+    /// The hash of the submitted code.
     pub hash: CodeHash,
 }
 

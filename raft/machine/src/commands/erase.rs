@@ -1,4 +1,4 @@
-//! A player's data goes: all that the machine and its records know of him.
+//! Erases a player's data from the state machine and its records.
 
 use std::fmt;
 
@@ -16,16 +16,17 @@ use crate::ratings;
 use crate::reports::Writer;
 use crate::state::{Machine, Turn};
 
-/// Forget a player, step by step: asked again until nothing is left to go on with.
+/// Erases a player incrementally. The caller repeats it until the reply's `next` is `None`.
 ///
-/// First he is disconnected, and loses the battle that he is in. Then his battles are told of somebody without a name, and lose
-/// their messages. Last go his ratings, blocks and logins, and his account, where that is kept here.
+/// First, the player is disconnected and loses any running battle. Next, their battle reports are anonymised and
+/// stripped of messages. Last, their ratings, blocks and logins are removed, along with their account if the cluster
+/// stores it.
 ///
-/// What is remembered for some minutes only (answers, last opponents, codes) goes by itself. Others' lists may
-/// still have his id, which then leads to nothing.
+/// Short-lived data (cached replies, recent opponents, codes) expires by itself within minutes. Other players' lists
+/// may still contain the id, which no longer resolves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErasePlayer {
-    /// Whom.
+    /// The player to erase.
     pub player: PlayerId,
 }
 
@@ -37,7 +38,7 @@ impl Rule for ErasePlayer {
     fn apply(&self, machine: &mut Machine, turn: &mut Turn<'_>) -> Result<Swept, Rejection> {
         let player = self.player;
         expel(machine, turn, player);
-        // Its end will count for him once more.
+        // Wait for the battle to end, because that writes data about the player again.
         if machine.live_rooms_of(player).next().is_some() {
             return Ok(Swept { reports: 0, next: Some(0) });
         }
@@ -49,7 +50,7 @@ impl Rule for ErasePlayer {
         blocks::forget(turn.records, player);
         let logins: Vec<_> = machine.tokens.logins_of(player).collect();
         for login in logins {
-            // Where no more can be kept, a token still leads to no account.
+            // If the revocation limit has been reached, the token still resolves to no account.
             let _ = machine.revoke(turn, login.pair.access, login.end);
         }
         turn.records.remove_player(player);

@@ -1,15 +1,14 @@
-//! Nodes: their processes come, drain and go, and the live ones agree on a pack and a behaviour level.
+//! Commands for the lifecycle of node processes, and for the active pack and feature level that live nodes share.
 //!
-//! A process that lacks the behaviour level or the active pack in force is not let in
-//! (`NotEverywhere`): it could neither follow the log nor show a battle. Where no other node is live
-//! nobody could show it; then the first pack that the process brings becomes the active one, so that
-//! a changed pack folder does not lock a lone node out of its own data.
+//! A process that lacks the active feature level or pack is rejected (`NotEverywhere`), because it could not apply the
+//! Raft log or serve a battle. If no other node is live, no node could serve that pack. The process's first pack then
+//! becomes the active one, so that a changed packs directory does not lock a single node out of its own data.
 //!
-//! A pack that the cluster keeps itself ([`crate::packs`]) is nothing a node can lack: it has to be whole in the
-//! records instead, and whoever needs it reads it there.
+//! A node cannot lack a pack that the cluster stores ([`crate::packs`]). Such a pack must instead be complete in the
+//! records, from which nodes read it.
 //!
-//! A process that is going to stop says so first ([`DrainNode`]): it is no home of battles any more,
-//! and everything else goes on until it is gone.
+//! A process that is about to stop first announces it ([`DrainNode`]). It then coordinates no battles, and everything
+//! else continues until it is gone.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -28,15 +27,15 @@ use crate::packs::PacksView;
 use crate::state::nodes::{Node, Standing};
 use crate::state::{Machine, Turn};
 
-/// A process of the proposal's node has started: sessions of its earlier incarnations are lost,
-/// their tickets suspended, and commands of those incarnations are refused from here on.
+/// Registers a newly started process of the proposing node. Sessions of its earlier incarnations are closed and their
+/// tickets suspended. Commands from those incarnations are rejected from now on.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeUp {
-    /// Packs it has loaded, at most [`crate::limits::PACKS_PER_NODE_MAX`].
+    /// The packs that it has loaded, at most [`crate::limits::PACKS_PER_NODE_MAX`].
     pub packs: Vec<PackRef>,
-    /// Highest behaviour level it can apply.
+    /// The highest feature level that it supports.
     pub level: u32,
-    /// Grace for the players it had, milliseconds.
+    /// Grace period for the node's previous players, in milliseconds.
     pub grace_ms: u64,
 }
 
@@ -81,14 +80,14 @@ impl fmt::Display for NodeUp {
     }
 }
 
-/// The leader has not heard of this process for too long.
+/// Marks a process dead, because the leader has had no contact with it for too long.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeGone {
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// Which of its processes; a newer one is not touched.
+    /// The process. A newer incarnation is not affected.
     pub incarnation: Incarnation,
-    /// Grace for the players it had, milliseconds.
+    /// Grace period for the node's players, in milliseconds.
     pub grace_ms: u64,
 }
 
@@ -113,13 +112,13 @@ impl fmt::Display for NodeGone {
     }
 }
 
-/// A process is about to stop: its homes go to others, and it gets no new ones. It stays so until its
-/// node starts again.
+/// Drains a process that is about to stop. The battles that it coordinates move to other nodes, and it gets no new ones
+/// until its node restarts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DrainNode {
-    /// Which node.
+    /// The node.
     pub node: NodeId,
-    /// Which of its processes; a newer one is not touched.
+    /// The process. A newer incarnation is not affected.
     pub incarnation: Incarnation,
 }
 
@@ -143,11 +142,11 @@ impl fmt::Display for DrainNode {
     }
 }
 
-/// A node that has left the cluster for ever makes room for another: its place, and the answers that were
-/// kept for it, go. A live one stays.
+/// Removes a node that has left the cluster permanently, freeing its slot and its cached replies. Does nothing to a
+/// live node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ForgetNode {
-    /// Which.
+    /// The node.
     pub node: NodeId,
 }
 
@@ -156,7 +155,7 @@ impl Rule for ForgetNode {
     const KIND: u8 = 34;
     const LEVEL: u32 = 2;
 
-    /// Its id belongs to a data folder that no membership names any more, so it can't come back.
+    /// The node's id belongs to a data directory that is no longer in the membership, so it cannot return.
     fn apply(&self, machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
         if !machine.nodes.is_live(self.node) && machine.nodes.remove(self.node) {
             machine.windows.close(self.node);
@@ -171,12 +170,12 @@ impl fmt::Display for ForgetNode {
     }
 }
 
-/// From here on new battles are played with this pack; running ones keep theirs, and waiting tickets are held
-/// until they are checked again. Refused while a live node has not announced it, or, if the cluster keeps it
-/// itself, while it is not whole.
+/// Activates a pack for new battles. Running battles keep theirs, and queued tickets are put on hold until they are
+/// validated again. Rejected if a live node has not announced the pack or, for a pack that the cluster stores, if it is
+/// incomplete.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivatePack {
-    /// Which.
+    /// The pack to activate.
     pub pack: PackRef,
 }
 
@@ -205,10 +204,10 @@ impl fmt::Display for ActivatePack {
     }
 }
 
-/// From here on the machine behaves as of this level. Refused while a live node can't.
+/// Raises the state machine's feature level. Rejected if a live node does not support the level.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaiseLevel {
-    /// Which.
+    /// The new feature level.
     pub level: u32,
 }
 
@@ -217,7 +216,7 @@ impl Rule for RaiseLevel {
     const KIND: u8 = 3;
     const LEVEL: u32 = 1;
 
-    /// Never lowers it: asking for a lower one is asking for what is there.
+    /// Never lowers the level. A request for a lower one succeeds without effect.
     fn apply(&self, machine: &mut Machine, _turn: &mut Turn<'_>) -> Result<Done, Rejection> {
         if machine.nodes.live().any(|(_, node)| node.level < self.level) {
             return Err(Rejection::NotEverywhere);
@@ -237,15 +236,15 @@ impl fmt::Display for RaiseLevel {
     }
 }
 
-/// A process is gone with all its connections. That is not the players' doing: their tickets
-/// are kept aside, and they have at least the minimal grace to come back.
+/// Closes all sessions of a process that is gone. The players are not at fault, so their tickets are suspended, and
+/// they get at least the minimum grace period to reconnect.
 fn lose_sessions_at(machine: &mut Machine, turn: &mut Turn<'_>, node: NodeId, grace_ms: u64) {
     let grace_ms = grace_ms.clamp(NODE_LOSS_GRACE_MIN_MS, GRACE_MAX_MS);
     machine.sessions.older.lose(node);
     let held: Vec<SessionKey> = machine.sessions.at_node(node).cloned().collect();
-    // Whoever has a socket at another node is still here.
+    // A session that also has a socket on another node stays connected.
     let lost: Vec<_> = held.into_iter().filter(|key| !machine.pass_on(turn, key)).collect();
-    // Taken before any is closed: tabs lost together are not each other's successors.
+    // Collect siblings before closing any session, so that tabs lost together do not become each other's successors.
     let siblings: Vec<BTreeSet<SessionId>> =
         lost.iter().map(|session| machine.sessions.siblings(session)).collect();
     for (session, siblings) in lost.iter().zip(siblings) {

@@ -1,9 +1,9 @@
-//! Accounts that are kept outside, in a database: the command brings what the machine needs to know of one.
+//! Commands for accounts in an external database. Each command carries the account data that the state machine needs.
 //!
-//! Where a cluster keeps its accounts is decided once, by its first [`SetRecords`], and for ever: two
-//! halves of a cluster must not have different players. From then on commands of the other kind are
-//! refused (`RecordsElsewhere`), and so is a node whose settings differ. Before that decision a cluster
-//! keeps them here; one that has any can't move them out any more.
+//! A cluster's first [`SetRecords`] permanently decides where it stores accounts, so that all its nodes have the same
+//! players. After that, commands for the other kind of storage are rejected (`RecordsElsewhere`), as is a node with
+//! different settings. Until then, the cluster stores accounts itself. Once it has any, it cannot switch to an external
+//! database.
 
 use std::fmt;
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use crate::state::accounts::RecordsHome;
 use crate::state::tokens::Lifetimes;
 use crate::state::{Machine, Turn};
 
-/// Keep accounts there for ever. Asking for what is decided already changes nothing.
+/// Permanently sets where accounts are stored. Repeating the same choice changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetRecords {
-    /// Where.
+    /// The account storage.
     pub home: RecordsHome,
 }
 
@@ -53,12 +53,12 @@ impl fmt::Display for SetRecords {
     }
 }
 
-/// [`OpenSession`] of a player who is kept outside, and was found there.
+/// [`OpenSession`] for a player who was found in the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OpenSessionOutside {
     /// The session.
     pub open: OpenSession,
-    /// The player's display name, for his opponents.
+    /// The player's display name, for their opponents.
     pub name: Arc<str>,
 }
 
@@ -79,12 +79,12 @@ impl fmt::Display for OpenSessionOutside {
     }
 }
 
-/// The first pair of tokens for a player who is kept outside, and has proved to be it there.
+/// Issues the first token pair to a player who was authenticated against the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssueTokens {
-    /// The account as it is there.
+    /// The account, as stored in the database.
     pub player: Player,
-    /// How long the pair is valid.
+    /// The lifetimes of the tokens.
     pub lifetimes: Lifetimes,
 }
 
@@ -107,12 +107,12 @@ impl fmt::Display for IssueTokens {
     }
 }
 
-/// [`RefreshTokens`] of a player who is kept outside, and was found there.
+/// [`RefreshTokens`] for a player who was found in the external database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RefreshTokensOutside {
-    /// What is asked.
+    /// The refresh request.
     pub refresh: RefreshTokens,
-    /// The account as it is there.
+    /// The account, as stored in the database.
     pub player: Player,
 }
 
@@ -137,7 +137,7 @@ impl fmt::Display for RefreshTokensOutside {
     }
 }
 
-/// Answers with an account in them are remembered: none may be larger than one of the records.
+/// Rejects an account that is larger than one in the records could be, because replies that contain it are cached.
 fn check_size(player: &Player) -> Result<(), Rejection> {
     let email = player.email.as_ref().map_or(0, |email| email.len());
     let fits = player.name.len() <= 4 * NAME_CHARS_MAX && email <= EMAIL_LEN_MAX;

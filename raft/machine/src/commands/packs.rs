@@ -1,5 +1,5 @@
-//! Packs that a studio brings come into the records. The whole of it stands in [`crate::packs`]; which one new
-//! battles are played with is decided by [`ActivatePack`](crate::ActivatePack).
+//! The command that uploads a scripted pack into the records. Storage is in [`crate::packs`].
+//! [`ActivatePack`](crate::ActivatePack) selects the pack for new battles.
 
 use std::fmt;
 
@@ -16,17 +16,18 @@ use crate::limits::{
 use crate::packs::{PacksView, PacksWriter};
 use crate::state::{Machine, Turn};
 
-/// One part of a pack that a studio brings. Parts come in their order. Done says that the part is there with
-/// exactly these bytes, whoever brought it: so who was told so for each part knows what the cluster has.
+/// Stores one part of a scripted pack. Parts must be sent in order. Success means that the part is stored with exactly
+/// these bytes, regardless of who uploaded it. A caller that succeeds for every part therefore knows what the cluster
+/// has stored.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorePack {
-    /// Which; one that [`is_stored`](PackRef::is_stored).
+    /// The pack, for which [`is_stored`](PackRef::is_stored) must be true.
     pub pack: PackRef,
-    /// Which part of it, from 0.
+    /// The part's index, starting at 0.
     pub part: u16,
-    /// How many it has, at most [`PACK_PARTS_MAX`].
+    /// The number of parts, at most [`PACK_PARTS_MAX`].
     pub parts: u16,
-    /// At least one, at most [`PACK_PART_BYTES_MAX`].
+    /// The part's contents: from 1 to [`PACK_PART_BYTES_MAX`] bytes.
     pub bytes: Blob,
 }
 
@@ -51,7 +52,7 @@ impl Rule for StorePack {
             if same && self.part < there.stored && view.has_part(there, self.part, bytes) {
                 return Ok(Done);
             }
-            // Another build may make other bytes of the same pack. It may do so once nobody goes on with these.
+            // Another build may encode the same pack differently. It may restart the upload once this one has stalled.
             let waits = !there.is_whole() && turn.now.ms_since(there.at) >= PACK_RESTART_MS;
             if self.part == 0 && waits {
                 PacksWriter(turn.records).remove(there);
