@@ -1,5 +1,5 @@
-//! Load manners: many sockets, floods, slow readers and full queues cost those who cause them, and
-//! nobody else. Figures are measured by `tests/bench/load.rs`; here is what must hold at any speed.
+//! Tests of behaviour under load: many sockets, floods, slow readers and full queues must affect only the clients that
+//! cause them. These tests check what must hold at any speed; benchmarks are in `tests/bench/load.rs`.
 
 mod behind;
 mod busy;
@@ -19,11 +19,11 @@ use crate::harness::process::Options;
 use crate::harness::{Raw, Server, connected_guest, guest, raise_open_files, turn};
 use crate::metrics::scrape;
 
-/// Quick players, who stay below the events that a socket may send.
+/// Fast players who stay below the socket event rate limit.
 const QUICK: Manner = Manner { think_ms: (100, 200), animates: 8, dreams: 0 };
 
-/// Three nodes on a machine that does other things, too: clients and floods share its cores, and so
-/// may other tests. An election here means that a node did nothing for a second.
+/// Starts three nodes with long election timeouts, because they share the host's cores with clients, floods and
+/// possibly other tests. An election then means that a node stalled for a second.
 async fn patient_trio() -> Trio {
     let patient = |_, options: Options| {
         options.env("RAFT_ELECTION_MIN_MS", "1000").env("RAFT_ELECTION_MAX_MS", "2000")
@@ -31,7 +31,7 @@ async fn patient_trio() -> Trio {
     Trio::start_with(patient).await
 }
 
-/// Battles that have begun to be played, two players each, spread over the nodes.
+/// Running battles with two players each, spread over the nodes.
 struct Battles {
     fighters: Vec<JoinHandle<Result<(), Gone>>>,
     ledger: Arc<Ledger>,
@@ -52,21 +52,21 @@ impl Battles {
         Self { fighters: fighters.collect(), ledger }
     }
 
-    /// Whether somebody still plays.
+    /// Returns whether any player is still playing.
     fn go_on(&self) -> bool {
         self.fighters.iter().any(|fighter| !fighter.is_finished())
     }
 
-    /// Waits for all ends, which must come from playing.
+    /// Waits for all battles to end, and asserts that each was played to completion.
     async fn all_end_by_play(self) {
         let players = self.fighters.len() as u64;
         for fighter in join_all(self.fighters).await {
-            fighter.expect("no player waits in vain").expect("no player is cut");
+            fighter.expect("no player times out").expect("no player is disconnected");
         }
         let ends = self.ledger.ends.lock().clone();
         assert_eq!(self.ledger.ended("all_pet_fainted"), players, "ends: {ends:?}");
         let refusals = self.ledger.refusals.lock().clone();
-        assert!(refusals.is_empty(), "an honest player was refused: {refusals:?}");
+        assert!(refusals.is_empty(), "a well-behaved player was rejected: {refusals:?}");
     }
 }
 
@@ -82,15 +82,15 @@ async fn hundreds_of_idle_sockets_beside_battles_cause_no_election_and_none_is_c
     let idle = join_all(dialing).await.into_iter();
     let idle: Vec<_> = idle.map(|socket| tokio::spawn(socket.idle())).collect();
     Battles::begin(&trio, 30).await.all_end_by_play().await;
-    assert_eq!(idle.iter().filter(|socket| socket.is_finished()).count(), 0, "idle sockets cut");
-    assert_eq!(trio.terms().await, terms, "an election");
+    assert_eq!(idle.iter().filter(|socket| socket.is_finished()).count(), 0, "idle sockets were disconnected");
+    assert_eq!(trio.terms().await, terms, "an election occurred");
 }
 
 #[tokio::test]
 async fn a_low_soft_limit_of_open_files_cuts_nobody_off() {
     raise_open_files();
     let server = Options::default().open_files(128).start().await;
-    assert_ne!(server.open_files_max(), "128", "raised to the hard limit");
+    assert_ne!(server.open_files_max(), "128", "the limit must be raised to the hard limit");
     let dialing = (0..200).map(|_| async { Raw::connect(&server, &guest(&server).await).await });
     let sockets = join_all(dialing).await;
     one_more(&server).await;
@@ -111,7 +111,7 @@ async fn a_low_hard_limit_of_open_files_means_fewer_connections_and_a_warning_on
     assert_eq!((max(&server).await, server.says(WARNING)), (2_000.0, true));
 }
 
-/// The node takes one more client and answers it.
+/// Asserts that the node accepts and serves another client.
 async fn one_more(server: &Server) {
     let (_, client) = connected_guest(server).await;
     client.settle().await;

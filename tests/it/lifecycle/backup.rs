@@ -1,4 +1,4 @@
-//! A live cluster is backed up to one file, and a new one starts from it.
+//! Tests of backing up a running cluster to one file and starting a new cluster from it.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
@@ -19,10 +19,10 @@ use crate::reports::surrender;
 use crate::tokens::{by, verify};
 
 fn path(file: &Path) -> &str {
-    file.to_str().expect("a temporary folder has a plain path")
+    file.to_str().expect("the temporary path is valid UTF-8")
 }
 
-/// A node that stands alone and signs as the three did.
+/// Returns options for a standalone node with the same JWT secret as the three-node cluster.
 fn lone(node: u64) -> Options {
     Options::default()
         .production()
@@ -33,9 +33,9 @@ fn lone(node: u64) -> Options {
         .env("RATE_LIMIT_AUTH", "0")
 }
 
-/// A server on a folder made of this backup, not started.
+/// Restores the backup into a new data directory and returns a server for it, not yet started.
 async fn restored(file: &Path, node: u64, options: Options) -> Server {
-    let folder = tempfile::tempdir().expect("make a folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let id = node.to_string();
     let text =
         said(&on_folder(folder.path(), &["restore", "--from", path(file), "--node-id", &id]).await);
@@ -57,13 +57,13 @@ async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
     let before = duel.b.state().await;
     settled(&trio.nodes).await;
 
-    // Under load, through any node; what was acknowledged before it began is in it.
+    // Back up under load, through a follower. The backup must contain everything acknowledged before it started.
     let callers = Callers::on(&trio.nodes, 1);
     callers.more(100).await;
     let early = callers.stop().await;
     let callers = Callers::on(&trio.nodes, 4);
     callers.more(50).await;
-    let place = tempfile::tempdir().expect("make a folder");
+    let place = tempfile::tempdir().expect("create a temporary directory");
     let file = place.path().join("one.backup");
     let backup = ["backup", "--to", path(&file)];
     let node = (trio.leader(0).await + 1) % 3;
@@ -71,20 +71,20 @@ async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
     assert!(text.contains("cluster \"serverv2\" as of"), "{text}");
     callers.more(50).await;
     let told = callers.stop().await;
-    assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new(), "nothing was held up");
-    assert_eq!(fs::metadata(&file).expect("it is there").mode() & 0o777, 0o600);
-    let size = fs::metadata(&file).expect("it is there").len();
+    assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new(), "the backup must not affect concurrent writes");
+    assert_eq!(fs::metadata(&file).expect("the backup file exists").mode() & 0o777, 0o600);
+    let size = fs::metadata(&file).expect("the backup file exists").len();
     let again = refused(&operate(&trio.nodes[0], &backup).await);
     assert!(again.contains("it is there already"), "{again}");
-    assert_eq!(fs::metadata(&file).expect("it is there").len(), size, "and was left alone");
-    assert_eq!(fs::read_dir(place.path()).expect("list it").count(), 1, "nothing is left over");
+    assert_eq!(fs::metadata(&file).expect("the backup file exists").len(), size, "the existing file must be unchanged");
+    assert_eq!(fs::read_dir(place.path()).expect("list the directory").count(), 1, "no temporary file may remain");
 
-    // Under the id of a node that was in it, and beside the cluster, which goes on.
+    // Restore with the id of an original member, while the original cluster keeps running.
     let mut server = restored(&file, 2, lone(2)).await;
     server.restart().await;
     duel.a.reconnect(&server).await;
     duel.b.reconnect(&server).await;
-    assert_eq!(duel.b.client.resume().await, before, "the battle as it was");
+    assert_eq!(duel.b.client.resume().await, before, "the battle state must be unchanged");
     duel.a.client.resume().await;
     duel.b.attack().await;
     let turn = duel.b.message("TURN_END").await.sequence;
@@ -94,7 +94,7 @@ async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
     waiting.join().await;
     let late = Fighter::new(&server, 3).await;
     late.join().await;
-    assert_eq!(waiting.matched().await, late.matched().await, "the ticket is there");
+    assert_eq!(waiting.matched().await, late.matched().await, "the ticket must be restored");
     assert_eq!(missing(std::slice::from_ref(&server), &early).await, Vec::<String>::new());
 
     server.kill9();
@@ -125,12 +125,12 @@ async fn a_restored_cluster_knows_who_logged_out_and_what_was_fought_and_grows()
     let report = Http::get(&trio.nodes[0], &battles).send().await.json()["data"][0].clone();
     assert_eq!(report["battle_result"], "player_b_wins", "{report}");
 
-    let place = tempfile::tempdir().expect("make a folder");
+    let place = tempfile::tempdir().expect("create a temporary directory");
     let file = place.path().join("one.backup");
     said(&operate(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
     drop(trio);
     let ports = [Port::take(), Port::take(), Port::take()];
-    // The ids of the old nodes are used up, but for the one that the folder is made for.
+    // The old nodes' ids cannot be reused, except for the one that the directory is restored for.
     let at = |id: usize| format!("127.0.0.1:{}", ports[id % 3].number);
     let node = |id: usize| lone(id as u64).env("PEER_BIND", &at(id));
     let mut first = restored(&file, 1, node(1)).await;
@@ -147,7 +147,7 @@ async fn a_restored_cluster_knows_who_logged_out_and_what_was_fought_and_grows()
     first.kill9();
     for node in &nodes {
         let counts = || async { (verify(&left, node).await, verify(&stayed, node).await) };
-        eventually("what tokens count", counts, |counts| *counts == (401, 200)).await;
+        eventually("only the revoked token to be rejected", counts, |counts| *counts == (401, 200)).await;
         assert_eq!(Http::get(node, &battles).send().await.json()["data"][0], report);
     }
     Duel::paired(&nodes[0]).await.ready().await;
@@ -156,7 +156,7 @@ async fn a_restored_cluster_knows_who_logged_out_and_what_was_fought_and_grows()
 #[tokio::test]
 async fn a_folder_that_is_not_empty_is_not_restored_into() {
     let node = Server::start().await;
-    let place = tempfile::tempdir().expect("make a folder");
+    let place = tempfile::tempdir().expect("create a temporary directory");
     let file = place.path().join("one.backup");
     said(&operate(&node, &["backup", "--to", path(&file)]).await);
     let restore = ["restore", "--from", path(&file)];
@@ -172,7 +172,7 @@ async fn a_folder_that_is_not_empty_is_not_restored_into() {
 #[tokio::test]
 async fn a_folder_is_restored_for_the_node_that_an_environment_file_names() {
     let node = Server::start().await;
-    let place = tempfile::tempdir().expect("make a folder");
+    let place = tempfile::tempdir().expect("create a temporary directory");
     let file = place.path().join("one.backup");
     said(&operate(&node, &["backup", "--to", path(&file)]).await);
     let new = place.path().join("new");
@@ -192,10 +192,10 @@ async fn a_backup_that_is_cut_or_changed_makes_no_folder() {
     let callers = Callers::on(std::slice::from_ref(&node), 2);
     callers.more(100).await;
     callers.stop().await;
-    let place = tempfile::tempdir().expect("make a folder");
+    let place = tempfile::tempdir().expect("create a temporary directory");
     let (file, broken) = (place.path().join("one.backup"), place.path().join("broken.backup"));
     said(&operate(&node, &["backup", "--to", path(&file)]).await);
-    let whole = fs::read(&file).expect("read it");
+    let whole = fs::read(&file).expect("read the backup");
     let new = place.path().join("new");
     let restore = ["restore", "--from", path(&broken)];
     for twentieth in 0..20 {
@@ -203,10 +203,10 @@ async fn a_backup_that_is_cut_or_changed_makes_no_folder() {
         let mut flipped = whole.clone();
         flipped[at] ^= 4;
         for bytes in [&whole[..at], &flipped] {
-            fs::write(&broken, bytes).expect("write it");
+            fs::write(&broken, bytes).expect("write the corrupt backup");
             let text = refused(&on_folder(&new, &restore).await);
             assert!(text.contains("broken.backup can't be restored"), "{text}");
-            assert!(!new.exists(), "nothing was made");
+            assert!(!new.exists(), "no directory may be created");
         }
     }
 }
@@ -215,21 +215,21 @@ async fn a_backup_that_is_cut_or_changed_makes_no_folder() {
 async fn new_behaviour_waits_for_the_operator_and_then_forgets_nodes_that_left() {
     let old = |_, options: Options| options.env("SERVERV2_PRETEND_LEVEL", "1");
     let trio = Trio::start_with(old).await;
-    let place = tempfile::tempdir().expect("make a folder");
+    let place = tempfile::tempdir().expect("create a temporary directory");
     let file = place.path().join("one.backup");
     said(&operate(&trio.nodes[0], &["backup", "--to", path(&file)]).await);
     let options = lone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
     let mut server = restored(&file, 7, options).await;
     server.restart().await;
     let due = || async { server.says("switches it on") };
-    eventually("a word that an upgrade is due", due, |said| *said).await;
+    eventually("the log line that an upgrade is available", due, |said| *said).await;
     let gone = || async { server.says("is counted out") };
-    eventually("nodes that are counted out", gone, |said| *said).await;
-    assert!(!server.says("is forgotten"), "an older build could not read that");
+    eventually("the old nodes to be marked dead", gone, |said| *said).await;
+    assert!(!server.says("is forgotten"), "an older build could not decode that command");
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("was 1 and is 7"), "{text}");
     let forgotten = || async { server.says("a node that has left is forgotten") };
-    eventually("nodes that are forgotten", forgotten, |said| *said).await;
+    eventually("the old nodes to be removed", forgotten, |said| *said).await;
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is 7 already"), "{text}");
 }

@@ -1,8 +1,8 @@
-//! Nodes of two versions in one cluster, and the way from the old one to the new one.
+//! Tests of mixed-version clusters and rolling upgrades.
 //!
-//! The older build is the same one that pretends (`SERVERV2_PRETEND_LEVEL`): it says nothing of versions, as
-//! the first builds, and a command above its level is bytes it can't read. `SERVERV2_PREVIOUS` names a real
-//! older build: `make mixed PREVIOUS=<commit>` makes one and runs the last test with it.
+//! The older build is normally this build in emulation mode (`SERVERV2_PRETEND_LEVEL`). Like the first builds, it sends
+//! no version information, and it cannot decode commands above its feature level. `SERVERV2_PREVIOUS` names a real
+//! older build: `make mixed PREVIOUS=<commit>` builds one and runs the last test with it.
 
 use std::path::PathBuf;
 
@@ -13,12 +13,12 @@ use crate::harness::{Duel, Fighter, eventually};
 
 const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 
-/// No node is counted out because this machine is busy: who goes says so.
+/// Prevents nodes from being marked dead because the test host is busy. Nodes that stop announce it themselves.
 fn present(options: Options) -> Options {
     options.env("NODE_GONE_AFTER_MS", "600000")
 }
 
-/// Two old nodes and a new one become three new ones under a battle, one by one.
+/// Starts two old nodes and a new one, then upgrades the old ones one at a time during a battle.
 async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
     let mixed = |at, options| if at < 2 { old(present(options)) } else { present(options) };
     let mut trio = Trio::start_with(mixed).await;
@@ -49,24 +49,25 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
     }
     let leader = trio.leader(2).await;
     let due = || async { trio.nodes[leader].says("switches it on") };
-    eventually("a word that an upgrade is due", due, |said| *said).await;
+    eventually("the log line that an upgrade is available", due, |said| *said).await;
     let (end, same) = duel.play(3, asked, true).await;
     assert_eq!(end.data, same.data);
     trio
 }
 
-/// After the level is raised, an old node gets in nowhere, and the others do without it.
+/// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
 async fn raised(trio: &mut Trio) {
     let text = said(&operate(&trio.nodes[0], &["cluster", "upgrade"]).await);
     assert!(text.contains("and is 7"), "{text}");
-    // What it would say at its end, its older self could not read in its own log.
+    // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
+    // log.
     trio.nodes[1].kill9();
     trio.nodes[1].change(PRETEND, "2");
     trio.nodes[1].start_again();
     let refused = || async {
         [0, 2].map(|at| trio.nodes[at].says("it knows behaviour level 2")).contains(&true)
     };
-    eventually("a refusal", refused, |said| *said).await;
+    eventually("the old node to be rejected", refused, |said| *said).await;
     assert!(trio.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
     Duel::paired(&trio.nodes[0]).await.ready().await;
     trio.nodes[1].kill9();
@@ -82,7 +83,7 @@ async fn old_nodes_become_new_ones_one_by_one_under_a_battle_and_then_none_gets_
 }
 
 #[tokio::test]
-#[ignore = "needs another build of the server: `make mixed PREVIOUS=<commit>`"]
+#[ignore = "requires another build of the server: `make mixed PREVIOUS=<commit>`"]
 async fn a_real_older_build_becomes_this_one_node_by_node_under_a_battle() {
     let binary = std::env::var_os("SERVERV2_PREVIOUS").expect("SERVERV2_PREVIOUS names a binary");
     let binary = PathBuf::from(binary);

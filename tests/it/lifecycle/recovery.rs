@@ -1,4 +1,4 @@
-//! Two of three nodes are lost for ever: the survivor goes on alone.
+//! Tests of disaster recovery: two of three nodes are lost permanently, and the survivor continues alone.
 
 use super::{kill_all, on_folder, settled};
 use crate::control::said;
@@ -37,12 +37,12 @@ async fn a_survivor_goes_on_alone_with_everything_and_the_others_are_shut_out() 
     let text = said(&on_folder(&folder, &RECOVER).await);
     assert!(text.contains(&format!("members {}; last index", survivor + 1)), "{text}");
 
-    // Its settings still list the others.
+    // The survivor's configuration still lists the other nodes.
     trio.nodes[survivor].restart().await;
     let alone = &trio.nodes[survivor];
     duel.a.reconnect(alone).await;
     duel.b.reconnect(alone).await;
-    assert_eq!(duel.b.client.resume().await, before, "the battle as it was");
+    assert_eq!(duel.b.client.resume().await, before, "the battle state must be unchanged");
     duel.a.client.resume().await;
     duel.b.attack().await;
     let turn = duel.b.message("TURN_END").await.sequence;
@@ -52,12 +52,12 @@ async fn a_survivor_goes_on_alone_with_everything_and_the_others_are_shut_out() 
     waiting.join().await;
     let late = Fighter::new(alone, 3).await;
     late.join().await;
-    assert_eq!(waiting.matched().await, late.matched().await, "the ticket is there");
+    assert_eq!(waiting.matched().await, late.matched().await, "the ticket must be kept");
     assert_eq!(missing(std::slice::from_ref(alone), &told).await, Vec::<String>::new());
 
     trio.nodes[other].start_again();
     let shut_out = || async { trio.nodes[other].says("it belongs to another cluster") };
-    eventually("a refusal", shut_out, |said| *said).await;
+    eventually("the old member to be rejected", shut_out, |said| *said).await;
     duel.attack_once(asked).await;
     let status = Http::get(&trio.nodes[survivor], "/cluster/status").send().await.json();
     assert_eq!(status["raft"]["leader"], survivor as u64 + 1);
@@ -72,10 +72,10 @@ async fn a_recovery_that_is_killed_in_its_middle_keeps_the_node_off_and_is_done_
     node.kill9();
     for step in ["begun", "voted", "appended", "committed"] {
         let doomed = format!("recovery=return({step})");
-        let folder = node.folder().to_str().expect("a plain path").to_owned();
+        let folder = node.folder().to_str().expect("the path is valid UTF-8").to_owned();
         let args = [&RECOVER[..], &["--data-dir", &folder]].concat();
         let killed = crate::harness::process::run_to_end(&args, &[("FAILPOINTS", &doomed)]).await;
-        assert_eq!(killed.status.code(), None, "it was killed: {killed:?}");
+        assert_eq!(killed.status.code(), None, "the process must have been killed: {killed:?}");
         node.start_again();
         let log = node.log();
         assert_eq!(node.died().await.code(), Some(1), "{}", log.tail());
@@ -92,10 +92,10 @@ async fn a_folder_in_use_or_of_nobody_is_not_recovered() {
     let node = Server::start().await;
     let refused = on_folder(node.folder(), &RECOVER).await;
     assert!(String::from_utf8_lossy(&refused.stderr).contains("in use by another process"));
-    let empty = tempfile::tempdir().expect("make a folder");
+    let empty = tempfile::tempdir().expect("create a temporary directory");
     let refused = on_folder(empty.path(), &RECOVER).await;
     assert!(String::from_utf8_lossy(&refused.stderr).contains("is no data folder"));
-    assert_eq!(std::fs::read_dir(empty.path()).expect("list it").count(), 0, "nothing was made");
+    assert_eq!(std::fs::read_dir(empty.path()).expect("list the directory").count(), 0, "no file may be created");
     let _still_serves = Fighter::new(&node, 0).await;
 }
 
@@ -113,7 +113,7 @@ async fn a_recovered_node_takes_the_records_of_a_purged_log_along() {
     said(&on_folder(trio.nodes[0].folder(), &RECOVER).await);
     trio.nodes[0].restart().await;
     assert_eq!(missing(&trio.nodes[..1], &told).await, Vec::<String>::new());
-    // Once more, by its own log.
+    // Restart once more, this time from the recovered node's own Raft log.
     trio.nodes[0].kill9();
     trio.nodes[0].restart().await;
     let duel = Duel::paired(&trio.nodes[0]).await;

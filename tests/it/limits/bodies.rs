@@ -1,4 +1,4 @@
-//! Requests: their heads, their bodies, their lists, and how many there may be.
+//! Tests of HTTP request limits: headers, bodies, list sizes and rates.
 
 use std::io::Write;
 use std::sync::Mutex;
@@ -62,10 +62,10 @@ async fn one_address_may_ask_as_often_as_the_page_says() {
     }
 }
 
-/// The status of the answer to these bytes; `None` if the connection was cut before it came.
+/// Sends raw request bytes and returns the response status, or `None` if the connection closed first.
 async fn status(server: &Server, request: &[u8]) -> Option<u16> {
-    let mut stream = TcpStream::connect(server.address()).await.expect("the server listens");
-    // It may answer and close before it has read all.
+    let mut stream = TcpStream::connect(server.address()).await.expect("connect to the server");
+    // The server may respond and close before it has read everything.
     let _ = stream.write_all(request).await;
     let mut answer = Vec::new();
     let _ = stream.read_to_end(&mut answer).await;
@@ -96,24 +96,24 @@ fn of_length(bytes: usize) -> String {
     format!("{begin}{}{end}", "x".repeat(bytes - begin.len() - end.len()))
 }
 
-/// What was read is told that there is no such player.
+/// Asserts that the body was read, which results in a player-not-found error.
 fn assert_read(answer: &Answer) {
     answer.assert_error(404, "PLAYER_NOT_FOUND", None);
 }
 
 async fn bodies(server: &Server, most: usize) {
     assert_read(&Http::put(server, RENAME).text(of_length(most)).send().await);
-    // Its head alone is enough.
+    // The headers alone are enough for a rejection.
     assert_eq!(status(server, head(most + 1).as_bytes()).await, Some(413));
     assert_read(&packed(server, most).await);
     packed(server, most + 1).await.assert_error(413, "PAYLOAD_TOO_LARGE", None);
 }
 
-/// Asks with a body that is as long as this when it is unpacked, and comes in one go.
+/// Sends a gzip body that decompresses to this size and arrives in one piece.
 async fn packed(server: &Server, bytes: usize) -> Answer {
     let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-    encoder.write_all(of_length(bytes).as_bytes()).expect("memory takes everything");
-    let packed = encoder.finish().expect("memory takes everything");
+    encoder.write_all(of_length(bytes).as_bytes()).expect("writing to memory cannot fail");
+    let packed = encoder.finish().expect("writing to memory cannot fail");
     Http::put(server, RENAME).header("content-encoding", "gzip").text(packed).send().await
 }
 
@@ -124,11 +124,11 @@ fn head(bytes: usize) -> String {
     )
 }
 
-/// A body of this length, of which the last byte does not come.
+/// Sends a request with a body of this length, withholding the last byte.
 async fn unfinished(server: &Server, bytes: usize) -> TcpStream {
-    let mut stream = TcpStream::connect(server.address()).await.expect("the server listens");
-    stream.write_all(head(bytes).as_bytes()).await.expect("the server reads");
-    // It may refuse before it has read all.
+    let mut stream = TcpStream::connect(server.address()).await.expect("connect to the server");
+    stream.write_all(head(bytes).as_bytes()).await.expect("send the headers");
+    // The server may reject the request before it has read everything.
     let _ = stream.write_all(&vec![b' '; bytes - 1]).await;
     stream
 }
@@ -138,11 +138,11 @@ async fn together(server: &Server, most: usize) {
     let ask = || packed(server, EACH);
     let others = join_all((1..most / EACH).map(|_| unfinished(server, EACH))).await;
     assert_read(&ask().await);
-    // Of two that come at the same time, either may find no room.
+    // Of two concurrent requests, either may be the one that exceeds the budget.
     let waiting = Mutex::new(others);
     let beside_one_more = || async {
         let one_more = unfinished(server, EACH).await;
-        waiting.lock().expect("nobody panics with it").push(one_more);
+        waiting.lock().expect("the lock is not poisoned").push(one_more);
         ask().await.status
     };
     let is_refused = |status: &StatusCode| *status == StatusCode::SERVICE_UNAVAILABLE;
@@ -172,7 +172,7 @@ async fn searches(server: &Server, most: usize) {
 async fn rates(server: &Server, path: &str, most: usize) {
     let asked = join_all((0..=most).map(|_| Http::get(server, path).send())).await;
     let refused: Vec<_> = asked.iter().filter(|answer| answer.status == 429).collect();
-    assert_eq!(refused.len(), 1, "one too many");
+    assert_eq!(refused.len(), 1, "exactly one request must be rejected");
     refused[0].assert_error(429, "RATE_LIMIT_EXCEEDED", None);
     assert!(refused[0].json()["retryAfter"].is_u64());
 }

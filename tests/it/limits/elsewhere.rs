@@ -1,6 +1,6 @@
-//! Rows that are tried by other tests: where a limit is that of a part, or more than a test can bring from outside.
+//! Rows that other tests cover, because the limit belongs to one component or is too large to reach from outside.
 
-/// By the words of the rows.
+/// Test names, keyed by the text in the first column of their rows.
 pub(super) const TRIED_BY: &[(&str, &str)] = &[
     ("Connections of one node", "a_connection_above_the_bound_is_closed_at_once"),
     ("Time for the head of a request", "each_silence_of_a_client_has_its_end"),

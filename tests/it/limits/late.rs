@@ -1,4 +1,4 @@
-//! What has its time, and does not come in it.
+//! Tests of timeouts for clients that stall.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub(super) const TRIALS: Trials = &[
     ("Time for the upgrade to a websocket", |server, _| upgrades(server).boxed()),
 ];
 
-/// All at once: each waits for its time.
+/// Runs the checks concurrently, because each waits for its timeout.
 #[tokio::test]
 async fn what_does_not_come_in_its_time_is_not_waited_for() {
     let server = poor(Options::default()).start().await;
@@ -27,22 +27,22 @@ async fn what_does_not_come_in_its_time_is_not_waited_for() {
 }
 
 async fn bodies(server: &Server) {
-    let mut stream = TcpStream::connect(server.address()).await.expect("the server listens");
+    let mut stream = TcpStream::connect(server.address()).await.expect("connect to the server");
     let head = "PUT /api/v1/auth/update-player-name HTTP/1.1\r\nhost: x\r\n\
         content-type: application/json\r\ncontent-length: 9\r\n\r\n{";
-    stream.write_all(head.as_bytes()).await.expect("the server reads");
+    stream.write_all(head.as_bytes()).await.expect("send the request");
     let mut answer = vec![0; 12];
     let answered = tokio::time::timeout(DEADLINE, stream.read_exact(&mut answer)).await;
-    answered.expect("the body is not waited for").expect("it is answered");
+    answered.expect("the server must time out the body").expect("read the response");
     assert_eq!(answer, b"HTTP/1.1 408");
 }
 
 async fn sessions(server: &Server) {
     let mut silent = Raw::open(server, &guest(server).await).await;
-    assert!(silent.is_cut_within(DEADLINE).await, "it never joined");
+    assert!(silent.is_cut_within(DEADLINE).await, "a socket that never joins must be disconnected");
 }
 
-/// Its websocket never says that it is to be used; the session goes on.
+/// Opens a WebSocket that never completes the upgrade. It must be closed, and the polling session must continue.
 async fn upgrades(server: &Server) {
     let polling = Polling::connect(server, &format!("playerId={}&", guest(server).await)).await;
     let query = format!("sid={}&", polling.session);
@@ -52,16 +52,16 @@ async fn upgrades(server: &Server) {
         while let Some(Ok(_)) = idle.next().await {}
         is_closed.store(true, Ordering::Relaxed);
     };
-    // A poll that is given up would end the session.
+    // Keep polling, because abandoning a poll would end the session.
     let living = async {
         while !is_closed.load(Ordering::Relaxed) {
             polling.poll_until(r#"42["ping""#).await;
         }
     };
     let both = tokio::time::timeout(DEADLINE, async { tokio::join!(closing, living) });
-    both.await.expect("the websocket is not waited for");
-    assert!(polling.post(&[r#"420["getServerState"]"#]).await, "the session lives");
+    both.await.expect("the server must time out the upgrade");
+    assert!(polling.post(&[r#"420["getServerState"]"#]).await, "the session must still be open");
     tokio::time::timeout(Duration::from_secs(20), polling.poll_until("430["))
         .await
-        .expect("an answer");
+        .expect("an ack");
 }

@@ -1,4 +1,4 @@
-//! What players do in battles and beside them.
+//! Tests of limits on player actions, sessions and spectators.
 
 use futures::FutureExt;
 use futures::future::join_all;
@@ -20,7 +20,7 @@ pub(super) const CROWDS: Trials = &[
     ("Battles that are watched on one node", |server, most| galleries(server, most).boxed()),
 ];
 
-/// A server that many events of one player don't trouble.
+/// Returns options with event rate limits too high to interfere.
 fn generous() -> Options {
     let options = Server::with("SOCKET_EVENTS_PER_SECOND", "10000");
     poor(options.env("SOCKET_EVENTS_BURST", "10000"))
@@ -79,7 +79,7 @@ async fn sessions(server: &Server, most: usize) {
     join_all(first.iter().map(Client::settle)).await;
 }
 
-/// Sockets of as few players as may have so many.
+/// Opens this many sockets with as few players as the session limit allows.
 async fn crowd(server: &Server, count: usize) -> Vec<(String, Client)> {
     let most = super::most("Sessions of a player");
     let mut crowd = Vec::new();
@@ -101,13 +101,13 @@ async fn watches(client: &Client, room: &str) -> bool {
 async fn spectators(server: &Server, most: usize) {
     let duel = Duel::started(server).await;
     let crowd = crowd(server, most + 1).await;
-    let (last, others) = crowd.split_last().expect("they are many");
+    let (last, others) = crowd.split_last().expect("there is at least one socket");
     let watching = join_all(others.iter().map(|(_, client)| watches(client, &duel.room))).await;
     assert!(watching.iter().all(|watches| *watches));
-    assert!(!watches(&last.1, &duel.room).await, "one too many");
+    assert!(!watches(&last.1, &duel.room).await, "a spectator above the limit must be rejected");
 }
 
-/// Two sessions that wait for an opponent meet each other: nobody else does.
+/// Pairs two sessions while no other is queued, and returns their room.
 async fn battle(one: &(String, Client), other: &(String, Client)) -> String {
     for (id, client) in [one, other] {
         client.ok("joinMatchmaking", &[team::schema(0, id)]).await;

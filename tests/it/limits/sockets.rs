@@ -1,4 +1,4 @@
-//! Socket.IO: how many sessions, how large messages and events are, and how many may come at once.
+//! Tests of Socket.IO limits: number of sessions, message and event sizes, and bursts.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::harness::polling::Polling;
 use crate::harness::process::Options;
 use crate::harness::{DEADLINE, Dial, Http, Raw, Server, connected_guest, eventually, guest};
 
-/// An event that is answered with what it has found, whatever is asked.
+/// An event that is acknowledged successfully whatever its arguments are.
 const ASK: &str = "getPlayerTimerState";
 
 pub(super) const TRIALS: Trials = &[
@@ -33,7 +33,7 @@ pub(super) const FEW_PLACES: Trials =
 pub(super) const HASTY: Trials =
     &[("Events that wait for the one before them", |server, most| waiting(server, most).boxed())];
 
-/// Connections of a server that has few places.
+/// Connection limit of the server in the polling test.
 const PLACES: usize = 8;
 
 #[tokio::test]
@@ -58,13 +58,13 @@ async fn knocks(server: &Server, most: usize) {
     for _ in 1..most {
         assert!(joins_again(&mut raw).await);
     }
-    assert!(!joins_again(&mut raw).await, "once more");
+    assert!(!joins_again(&mut raw).await, "a join above the limit must disconnect");
 }
 
-/// Leaves and comes again over the same connection; false if that was cut.
+/// Leaves and rejoins over the same connection. Returns `false` if the connection was closed.
 async fn joins_again(raw: &mut Raw) -> bool {
     raw.send("41").await;
-    // Until it has left, nobody hears that it wants in.
+    // The server ignores the join until it has processed the leave, so retry.
     while raw.send("40").await {
         if raw.drain().await.iter().any(|text| text.starts_with("40")) {
             return true;
@@ -74,7 +74,7 @@ async fn joins_again(raw: &mut Raw) -> bool {
     false
 }
 
-/// A message of this length whose event nobody knows.
+/// Builds a message of this length with an unknown event name.
 fn message(bytes: usize) -> String {
     let (begin, end) = (r#"42["unheard",""#, r#""]"#);
     format!("{begin}{}{end}", "x".repeat(bytes - begin.len() - end.len()))
@@ -86,13 +86,13 @@ async fn messages(server: &Server, most: usize) {
     raw.send(r#"420["getServerState"]"#).await;
     raw.text_where("answer", |text| text.starts_with("430[")).await;
     raw.send(&message(most + 1)).await;
-    assert!(raw.is_cut_within(DEADLINE).await, "one byte more");
+    assert!(raw.is_cut_within(DEADLINE).await, "one byte above the limit must disconnect");
 
     let query = format!("playerId={}&", guest(server).await);
     let polling = Polling::connect(server, &query).await;
     assert!(polling.post(&[&message(most)]).await);
-    assert!(!polling.post(&[&message(most + 1)]).await, "one byte more");
-    assert_eq!(polling.poll().await, None, "the session is over");
+    assert!(!polling.post(&[&message(most + 1)]).await, "one byte above the limit must be rejected");
+    assert_eq!(polling.poll().await, None, "the session must be closed");
 }
 
 async fn events(server: &Server, most: usize) {
@@ -106,27 +106,27 @@ async fn events(server: &Server, most: usize) {
 
 async fn nested(server: &Server, most: usize) {
     let (_, client) = connected_guest(server).await;
-    // The list of the event's name and arguments is the first.
+    // The array of the event's name and arguments is the first nesting level.
     let of = |lists: usize| (1..lists).fold(json!(1), |inner, _| Value::Array(vec![inner]));
     assert_eq!(client.ask(ASK, &[of(most)]).await["status"], "SUCCESS");
     assert_eq!(client.ask(ASK, &[of(most + 1)]).await["details"], "INVALID_PAYLOAD");
 }
 
 async fn at_once(server: &Server, most: usize) {
-    // Fewer than would cut it.
+    // Too few to cause a disconnect.
     const MORE: usize = 120;
     let polling = Polling::connect(server, &format!("playerId={}&", guest(server).await)).await;
     let asks: Vec<String> =
         (0..most + MORE).map(|id| format!(r#"42{id}["getServerState"]"#)).collect();
-    // In one body: a server that is busy reads them at once, too.
+    // Send them in one body, so that even a busy server reads them at once.
     assert!(polling.post(&asks.iter().map(String::as_str).collect::<Vec<_>>()).await);
     let (mut served, mut refused) = (0, 0);
     while served + refused < most + MORE {
-        let packets = polling.poll().await.expect("the session lives");
+        let packets = polling.poll().await.expect("the session is still open");
         served += packets.iter().filter(|packet| packet.contains("SUCCESS")).count();
         refused += packets.iter().filter(|packet| packet.contains("RATE_LIMIT_EXCEEDED")).count();
     }
-    assert!(served >= most && refused > 0, "{served} served, {refused} refused");
+    assert!(served >= most && refused > 0, "{served} served, {refused} rejected");
 }
 
 async fn unserved(server: &Server, most: usize) {
@@ -137,16 +137,16 @@ async fn unserved(server: &Server, most: usize) {
     }
     raw.send(r#"420["pong"]"#).await;
     let began = tokio::time::Instant::now();
-    // The server needs a few seconds to call it a flood.
+    // The server needs a few seconds to detect the flood.
     while began.elapsed() < DEADLINE && raw.send(r#"42["unheard"]"#).await {}
-    assert!(raw.is_cut_within(DEADLINE).await, "nobody sends so many");
+    assert!(raw.is_cut_within(DEADLINE).await, "a flooding socket must be disconnected");
 }
 
 async fn room_codes(server: &Server, most: usize) {
     let (_, host) = connected_guest(server).await;
     let room = host.ok("createPrivateRoom", &[json!({"config": {}})]).await["roomCode"].clone();
     let player = guest(server).await;
-    // From an address that nobody else has here.
+    // Use an IP address that no other client in this test uses.
     let client = Dial::player(server, &player).from([127, 0, 0, 9].into()).open().await;
     let look =
         async |code: Value| client.ask("getPrivateRoomInfo", &[json!({"roomCode": code})]).await;
@@ -158,7 +158,7 @@ async fn room_codes(server: &Server, most: usize) {
     assert_eq!(look(room).await["code"], "ROOM_NOT_FOUND");
 }
 
-/// Two for each connection, as the page has it.
+/// Checks the documented limit of two polling sessions per allowed connection.
 async fn polling(server: &Server, most: usize) {
     let here = most / super::most("Connections of one node") * PLACES;
     let query = format!("playerId={}&", guest(server).await);
@@ -169,7 +169,7 @@ async fn polling(server: &Server, most: usize) {
     let open = || Http::get(server, &path).send();
     let refused = open().await;
     assert_eq!((refused.status.as_u16(), refused.header("retry-after")), (503, "1"));
-    // They never joined, so they end soon.
+    // The sessions never joined, so they time out soon.
     eventually("place", open, |answer| answer.status == 200).await;
 }
 
@@ -180,12 +180,12 @@ async fn waiting(server: &Server, most: usize) {
         patient.send(&event(id)).await;
     }
     let last = format!("43{}[", most - 1);
-    patient.text_where("the last answer", |text| text.starts_with(&last)).await;
+    patient.text_where("the last ack", |text| text.starts_with(&last)).await;
 
     let polling = Polling::connect(server, &format!("playerId={}&", guest(server).await)).await;
-    // Each is in the log before the next one is looked at.
+    // Each event is committed to the Raft log before the next is processed.
     let events: Vec<String> = (0..20 * most).map(event).collect();
     polling.post(&events.iter().map(String::as_str).collect::<Vec<_>>()).await;
     let over = || async { !polling.post(&["3"]).await };
-    eventually("end of the session", over, |over| *over).await;
+    eventually("the session to close", over, |over| *over).await;
 }

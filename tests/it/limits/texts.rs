@@ -1,4 +1,4 @@
-//! Texts and ids that clients bring.
+//! Tests of length limits on client-supplied strings and ids.
 
 use futures::FutureExt;
 use serde_json::{Value, json};
@@ -45,7 +45,7 @@ async fn addresses(server: &Server, most: usize) {
         let body = json!({"email": email, "purpose": "recover"});
         Http::post(server, "/api/v1/email/send-verification-code").json(&body).send()
     };
-    assert_eq!(recover(most).await.status, 404, "it is nobody's");
+    assert_eq!(recover(most).await.status, 404, "the address is valid but not bound");
     assert_eq!(recover(most + 1).await.status, 400);
 }
 
@@ -78,13 +78,13 @@ async fn quoted_keys(server: &Server, most: usize) {
     assert_eq!(create(server, &key(most + 1)).await, 400);
 }
 
-/// A fighter whose team may be changed at will.
+/// Joins the queue as a new player with a modified team, and returns the ack.
 async fn join(server: &Server, change: impl Fn(&mut Value)) -> Value {
     let fighter = Fighter::new(server, 0).await;
     let mut team = fighter.team.clone();
     change(&mut team);
     let answer = fighter.client.ask("joinMatchmaking", &[team]).await;
-    // Nobody shall meet the next one.
+    // Leave the queue, so that the next player is not paired with this one.
     fighter.client.ok("cancelMatchmaking", &[]).await;
     answer
 }
@@ -134,7 +134,7 @@ async fn teams(server: &Server, most: usize) {
         join(server, move |team| {
             let pets = team["team"].as_array_mut().expect("pets are a list");
             for (number, pet) in pets.iter_mut().enumerate() {
-                // What is missing would be added.
+                // Set the ids, because the server would add missing ones and change the size.
                 pet["id"] = json!(format!("{number:_<21}"));
             }
             team["team"][0]["skills"][0] = json!("");
@@ -142,7 +142,7 @@ async fn teams(server: &Server, most: usize) {
             team["team"][0]["skills"][0] = json!("s".repeat(missing));
         })
     };
-    // That it knows no such skill is said of what is no longer too large.
+    // The unknown skill is only reported for a team that passes the size check.
     assert_eq!(with(most).await["details"], "Failed to validate player data");
     assert_no_team(&with(most + 1).await);
 }
@@ -182,14 +182,14 @@ async fn signals(server: &Server, most: usize) {
         let payload = json!({"targetPlayerId": id, "signal": signal});
         async { host.ask("sendPrivateRoomPeerSignal", &[payload]).await }
     };
-    // Who it is from and for belongs to it.
+    // The sender and target ids count towards the size.
     assert_eq!(send(0).await["status"], "SUCCESS");
     let around = heard(&other).await.to_string().len();
     assert_eq!(send(most - around).await["status"], "SUCCESS");
     assert_eq!(send(most - around + 1).await["details"], "PAYLOAD_TOO_LARGE");
 }
 
-/// The first signal that has come.
+/// Returns the first peer signal received.
 async fn heard(client: &Client) -> Value {
     let is_signal = |event: &crate::harness::socket::Event| event.arg()["type"] == "peerSignal";
     client.event_where("privateRoomEvent", is_signal).await.arg().clone()

@@ -1,4 +1,4 @@
-//! Battle workers that are always behind: whatever happens meanwhile is told, once and in order.
+//! Tests with battle workers that always lag. Players must still receive every event exactly once and in order.
 
 use futures::future::join_all;
 use serde_json::json;
@@ -10,19 +10,20 @@ use crate::harness::{Duel, Fighter, Server};
 
 const DUELS: usize = 6;
 
-/// A server whose workers rest so long before all that they do.
+/// Starts a server whose workers sleep this long before each task.
 async fn slow_workers(ms: u32) -> Server {
     Server::with("FAILPOINTS", &format!("battles=sleep({ms})")).start().await
 }
 
-/// Queues and waits for a room other than this one.
+/// Waits for a match in a room other than `last`.
 async fn matched_again(fighter: &Fighter, last: &str) -> String {
     let other = |found: &Event| found.arg()["data"]["roomId"] != last;
     let found = fighter.client.event_where("matchSuccess", other).await;
     found.arg()["data"]["roomId"].as_str().expect("a match has a room").to_owned()
 }
 
-/// Waits for the first message of this type behind a number in this room's battle, and gives its number.
+/// Waits for the first message of this type after a sequence number in this room's battle, and returns its sequence
+/// number.
 async fn message(fighter: &Fighter, room: &str, after: i64, kind: &str) -> i64 {
     let found = fighter.client.wait(kind, |records| {
         let begun = |event: &&Event| event.arg()["data"]["roomId"] != room;
@@ -35,7 +36,7 @@ async fn message(fighter: &Fighter, room: &str, after: i64, kind: &str) -> i64 {
     found.await
 }
 
-/// One turn, then both give up. Returns when both have seen the end.
+/// Plays one turn, then both players surrender. Returns once both have received the end.
 async fn fight(duel: &Duel) {
     let both = [&duel.a, &duel.b];
     let mut after = -1;
@@ -56,12 +57,13 @@ async fn fight(duel: &Duel) {
     join_all(both.map(|fighter| message(fighter, &duel.room, after, "BATTLE_END"))).await;
 }
 
-/// Two battles of the same two, and what they heard of them.
+/// Plays two battles between the same players and checks the events that they received.
 pub(super) async fn fight_twice(mut duel: Duel, queue: &Mutex<()>) {
     fight(&duel).await;
     let first = duel.room.clone();
     {
-        // One pair at a time. The room need not be closed yet: the next match must come behind that.
+        // Queue one pair at a time. The first room may not be closed yet, but the next match must be delivered after
+        // its closing.
         let _turn = queue.lock().await;
         tokio::join!(duel.a.join(), duel.b.join());
         duel.room = matched_again(&duel.a, &first).await;
@@ -76,7 +78,7 @@ pub(super) async fn fight_twice(mut duel: Duel, queue: &Mutex<()>) {
     }
 }
 
-/// What a socket heard of its battles, one line each.
+/// Returns the battle events that a socket received, one line each.
 fn story(fighter: &Fighter) -> Vec<String> {
     let line = |event: &Event| {
         let it = event.arg();
@@ -90,7 +92,7 @@ fn story(fighter: &Fighter) -> Vec<String> {
     events(&fighter.client.records()).filter_map(line).collect()
 }
 
-/// For each of these rooms the match, the messages without a gap, and the closing, nothing twice.
+/// Asserts that each room's match, gapless messages and closing were received exactly once and in order.
 fn assert_told_once_and_in_order(fighter: &Fighter, rooms: &[&str]) {
     let all = messages(&fighter.client);
     let battles: Vec<_> = all.chunk_by(|a, b| a.battle == b.battle).collect();
@@ -140,7 +142,7 @@ async fn who_comes_back_to_a_worker_that_is_behind_goes_on_where_the_state_ends(
 
 #[tokio::test]
 async fn a_battle_whose_worker_hangs_is_busy_and_not_gone() {
-    // Longer than a question is waited for.
+    // Sleep for longer than the timeout of a request to the worker.
     let server = slow_workers(8_000).await;
     let duel = Duel::paired(&server).await;
     let refusal = duel.a.client.refused("ready", &[]).await;

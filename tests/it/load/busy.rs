@@ -1,4 +1,4 @@
-//! A node with more requests than may wait says so to those that are too many, in time, and goes on.
+//! Tests that a node with a full proposal queue rejects the excess requests promptly and then recovers.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
 use crate::harness::{DEADLINE, Dial, Fighter, Http, eventually, guest};
 
-/// Without a majority each request is answered within 5 s (contract 3.3); this leaves time for the way.
+/// Without a quorum, every request gets a response within 5 s (contract 3.3). The rest is a margin for transport.
 const ANSWER_MAX: Duration = Duration::from_secs(8);
-/// The smallest queue that may be set.
+/// The smallest queue size that can be configured.
 const WAITING_MAX: usize = 16;
 const BURST: usize = 8 * WAITING_MAX;
 
@@ -48,7 +48,7 @@ async fn burst_without_a_majority(at_leader: bool) {
     let burst = timeout(ANSWER_MAX, join_all((0..BURST).map(|_| create())));
     let joined = fighter.client.ack_within(ANSWER_MAX, join, "joinMatchmaking");
     let (answers, joined) = tokio::join!(burst, joined);
-    for answer in answers.expect("each request of the burst is answered in time") {
+    for answer in answers.expect("every request of the burst gets a response in time") {
         answer.assert_error(503, "CLUSTER_UNAVAILABLE", None);
         assert_eq!(answer.header("retry-after"), "1");
     }
@@ -56,9 +56,9 @@ async fn burst_without_a_majority(at_leader: bool) {
     assert_eq!(json!([joined["code"], joined["details"]]), refusal, "{joined}");
 
     hanging.iter().for_each(|node| node.unpause());
-    eventually("an account", create, |answer| answer.status == 200).await;
+    eventually("account creation to succeed", create, |answer| answer.status == 200).await;
     one_more(node).await;
-    // Nothing is left of the burst. The node has requests of its own, like goodbyes: half may wait.
+    // The queue has drained. Use only half of it, because the node makes its own requests, such as `CloseSession`.
     let wave = timeout(DEADLINE, join_all((0..WAITING_MAX / 2).map(|_| guest(node))));
     wave.await.expect("the node serves again");
     fighter.client.settle().await;
@@ -78,15 +78,15 @@ async fn a_node_that_owes_too_many_goodbyes_lets_nobody_in_until_it_has_said_the
     trio.nodes[2].pause();
     let says = || async { Dial::player(node, &player).try_open().await.err() };
     let refused = Some("AUTHENTICATION_ERROR".to_owned());
-    eventually("refusal of one more socket", says, |refusal| *refusal == refused).await;
+    eventually("a new socket to be rejected", says, |refusal| *refusal == refused).await;
     assert_eq!(Http::get(node, "/health").send().await.status, 200);
 
     trio.nodes[1].unpause();
     trio.nodes[2].unpause();
     let says = || async { Dial::player(node, &player).try_open().await.err() };
-    eventually("a socket that is let in", says, Option::is_none).await;
+    eventually("a new socket to be accepted", says, Option::is_none).await;
     eventually(
-        "an account",
+        "account creation to succeed",
         || Http::post(node, "/api/v1/auth/create-guest").send(),
         |answer| answer.status == 200,
     )

@@ -1,4 +1,4 @@
-//! Honest battles beside floods of each kind.
+//! Tests that normal battles are unaffected by every kind of flood.
 
 use std::time::Duration;
 
@@ -14,17 +14,17 @@ use crate::harness::cluster::Trio;
 use crate::harness::polling::Polling;
 use crate::harness::{Http, Raw, Server, guest, raise_open_files, turn};
 
-/// What all floods together may cost one node for good.
+/// Maximum lasting memory growth per node from all floods together.
 const GROWTH_KIB_MAX: u64 = 160 * 1024;
 const ASK: &str = r#"420["getServerState"]"#;
-/// Events, and how their answers begin.
+/// Events and the prefixes of their acks.
 const ASKED: [(&str, &str); 3] =
     [(ASK, "430["), (r#"421["joinMatchmaking",{}]"#, "431["), (r#"422["getState"]"#, "432[")];
 const PING: &str = r#"42["ping""#;
 
 type Flood = for<'a> fn(&'a Server) -> BoxFuture<'a, ()>;
 
-/// Each bounded in count; a pass takes a second or two, and they are repeated while battles go on.
+/// Each flood is bounded and takes a second or two. They are repeated while the battles run.
 const FLOODS: &[Flood] = &[
     |server| connects_and_disconnects(server).boxed(),
     |server| events_of_one_socket(server).boxed(),
@@ -48,7 +48,7 @@ async fn fifty_battles_are_untouched_by_floods_of_each_kind() {
     let battles = Battles::begin(&trio, 50).await;
     flood_while(&trio, &battles).await;
     battles.all_end_by_play().await;
-    assert_eq!(trio.terms().await, terms, "an election");
+    assert_eq!(trio.terms().await, terms, "an election occurred");
     for (node, before) in trio.nodes.iter().zip(before) {
         one_more(node).await;
         let after = node.resident_kib();
@@ -56,7 +56,7 @@ async fn fifty_battles_are_untouched_by_floods_of_each_kind() {
     }
 }
 
-/// Each kind against a node of its own choice, and against the next one the next time.
+/// Runs all floods until the battles end. Each starts on a different node and moves to the next after each pass.
 async fn flood_while(trio: &Trio, battles: &Battles) {
     let floods = FLOODS.iter().enumerate().map(|(first, flood)| async move {
         let mut node = first;
@@ -91,11 +91,11 @@ async fn sockets_below_their_limit(server: &Server) {
     let ask = || async {
         let mut raw = Raw::connect(server, &guest(server).await).await;
         for (event, answer) in ASKED.iter().cycle().take(20) {
-            assert!(raw.send(event).await, "it keeps to what it may send");
-            // One at a time: a server that has to wait for the processor would read several at once. And whoever waits
-            // for long still answers its pings.
+            assert!(raw.send(event).await, "a socket within its rate limit must stay connected");
+            // Send one event at a time, because a CPU-starved server would otherwise read several at once. Keep
+            // replying to pings while waiting.
             let told = |text: &str| text.starts_with(answer) || text.starts_with(PING);
-            while raw.text_where("answer or ping", told).await.starts_with(PING) {
+            while raw.text_where("an ack or a ping", told).await.starts_with(PING) {
                 raw.send(r#"42["pong"]"#).await;
             }
             tokio::time::sleep(Duration::from_millis(100)).await;

@@ -1,5 +1,5 @@
-//! A node that misses effects of the log, as behind a snapshot or when it is too slow to deliver them:
-//! it makes up for them from the state, and its players notice nothing.
+//! Tests of gaps in the effect feed, which occur after installing a snapshot or when a node delivers effects too
+//! slowly. The node must catch up from the state without its players noticing.
 
 use std::slice;
 
@@ -15,7 +15,7 @@ use crate::tokens::{Holder, by, is_cut, is_dismissed, wanting_tokens};
 
 const DUELS: usize = 6;
 
-/// Their feeds of effects have gaps, so often.
+/// Starts three nodes whose effect feeds drop effects at this rate.
 async fn gappy_trio(how_often: &str) -> Trio {
     let armed = format!("feed={how_often}return");
     Trio::start_with(|_, options: Options| options.env("FAILPOINTS", &armed)).await
