@@ -1,4 +1,5 @@
-//! Three nodes: players on different ones meet and fight, and nobody notices which one dies.
+//! Three-node cluster: players on different nodes are matched and play, and the failure of any node is transparent to
+//! them.
 
 mod drain;
 mod encrypted;
@@ -50,7 +51,7 @@ async fn the_leader_dies_with_a_player_on_it_and_the_battle_goes_on() {
     duel.ready().await;
     let last = duel.attack_once(-1).await;
 
-    // Acknowledged by a leader that dies in the next instant.
+    // The leader acknowledges this choice and is killed immediately afterwards.
     duel.a.attack().await;
     trio.nodes[leader].kill9();
     duel.a.reconnect(&trio.nodes[third]).await;
@@ -62,10 +63,10 @@ async fn the_leader_dies_with_a_player_on_it_and_the_battle_goes_on() {
     let asked = duel.b.wait_until_asked(turn.sequence).await;
     duel.a.wait_until_asked(turn.sequence).await;
     let (end, same) = duel.play(7, asked, true).await;
-    assert_eq!(end.data, same.data, "both saw the same end");
+    assert_eq!(end.data, same.data, "both players saw the same end");
 
     trio.nodes[leader].restart().await;
-    assert_ne!(trio.leader(leader).await, leader, "it came back as a follower");
+    assert_ne!(trio.leader(leader).await, leader, "it rejoined as a follower");
 }
 
 #[tokio::test]
@@ -102,7 +103,7 @@ async fn a_leader_that_is_asked_to_stop_hands_over_under_load_in_one_election() 
     callers[0].more(50).await;
     let log = trio.nodes[leader].log();
     assert!(trio.nodes[leader].terminate().await.success());
-    assert!(log.find(|line| line.contains("another node leads")).is_some(), "before it went");
+    assert!(log.find(|line| line.contains("another node leads")).is_some(), "leadership was transferred before it exited");
     for callers in &callers {
         callers.more(50).await;
     }
@@ -111,7 +112,7 @@ async fn a_leader_that_is_asked_to_stop_hands_over_under_load_in_one_election() 
         told.extend(callers.stop().await);
     }
     trio.nodes[leader].restart().await;
-    assert_eq!(trio.terms().await[others[0]], term + 1, "nobody else stood for election");
+    assert_eq!(trio.terms().await[others[0]], term + 1, "there was exactly one election");
     assert_eq!(missing(&trio.nodes, &told).await, Vec::<String>::new());
 }
 
@@ -146,7 +147,7 @@ async fn all_nodes_are_killed_and_battles_rooms_and_queue_go_on_after_the_restar
     assert_eq!(room.b.state().await, before_it_begins);
     room.b.client.ok("ready", &[]).await;
     let begins = room.a.message("BATTLE_START").await;
-    assert_eq!(begins.sequence, 0, "it waited, and the first one's ready was kept");
+    assert_eq!(begins.sequence, 0, "the battle had not started, and the first ready survived");
     let (asked, same) = tokio::join!(room.a.wait_until_asked(0), room.b.wait_until_asked(0));
     assert_eq!(asked, same);
 
@@ -154,7 +155,7 @@ async fn all_nodes_are_killed_and_battles_rooms_and_queue_go_on_after_the_restar
     waiting.join().await;
     let late = Fighter::new(&trio.nodes[1], 3).await;
     late.join().await;
-    assert_eq!(waiting.matched().await, late.matched().await, "the place in the queue was kept");
+    assert_eq!(waiting.matched().await, late.matched().await, "the ticket survived");
     assert_eq!(waiting.state().await["players"][0]["id"], json!(waiting.id));
 }
 
@@ -182,7 +183,7 @@ async fn two_hundred_players_who_join_anywhere_at_once_end_in_a_hundred_rooms() 
     assert_eq!(rooms.len(), 100);
     assert!(rooms.values().all(|players| players.len() == 2), "{rooms:?}");
     for (_, client) in &joining {
-        assert_eq!(client.events("matchSuccess").len(), 1, "each player once");
+        assert_eq!(client.events("matchSuccess").len(), 1, "each player is matched once");
     }
 }
 
@@ -212,7 +213,7 @@ async fn a_join_retried_through_another_node_is_answered_the_same_and_counts_onc
     let second = Dial::player(&trio.nodes[1], &id).session("tab").open().await;
     assert_eq!(second.ok("joinMatchmaking", &[team, key]).await, answer);
     let queued = || async { trio.stats(2).await["matchmaking"]["queueSize"].as_u64() };
-    eventually("one ticket seen by the third node", queued, |queued| *queued == Some(1)).await;
+    eventually("one ticket on the third node", queued, |queued| *queued == Some(1)).await;
 }
 
 #[tokio::test]
@@ -244,18 +245,18 @@ async fn two_sessions_of_a_player_on_two_nodes_are_never_paired_and_a_cancel_cou
         client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     }
     let queued = || async { trio.stats(2).await["matchmaking"]["queueSize"].as_u64() };
-    eventually("two tickets seen by the third node", queued, |queued| *queued == Some(2)).await;
+    eventually("two tickets on the third node", queued, |queued| *queued == Some(2)).await;
     one.ok("cancelMatchmaking", &[]).await;
     let other = Fighter::new(&trio.nodes[2], 1).await;
     other.join().await;
     let room = other.matched().await;
     assert_eq!(two.event("matchSuccess").await.arg()["data"]["roomId"], json!(room));
-    assert!(one.events("matchSuccess").is_empty(), "it had cancelled");
+    assert!(one.events("matchSuccess").is_empty(), "that session had cancelled");
 }
 
 #[tokio::test]
 async fn a_leader_whose_process_died_is_succeeded_without_waiting_for_the_timeout() {
-    // Longer than any test waits: only what the others notice by themselves can help.
+    // The timeouts exceed any test's wait, so only detecting the closed connection can trigger an election.
     let patient = |_, options: Options| {
         options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000")
     };

@@ -1,4 +1,4 @@
-//! What an operator does to a running node from its command line, over the socket in its data folder.
+//! Operator commands against a running node, through the control socket in its data directory.
 
 use std::fs::Permissions;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -10,20 +10,20 @@ use crate::harness::process::{BINARY, Options, run_to_end, signal};
 use crate::harness::{Http, Server, connected_guest, eventually};
 use crate::tokens::is_cut;
 
-/// Runs a command on the node of this server to its end.
+/// Runs a CLI command against this server's node and waits for it to exit.
 pub(crate) async fn operate(server: &Server, command: &[&str]) -> Output {
-    let folder = server.folder().to_str().expect("a temporary folder has a plain path");
+    let folder = server.folder().to_str().expect("the temporary path is valid UTF-8");
     run_to_end(&[command, &["--data-dir", folder]].concat(), &[]).await
 }
 
-/// What it said, if it succeeded.
+/// Asserts that a command succeeded, and returns its stdout.
 pub(crate) fn said(output: &Output) -> String {
     let [out, err] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
     assert!(output.status.success(), "{out}{err}");
     out.into_owned()
 }
 
-/// Why it did not succeed.
+/// Asserts that a command failed with exit code 1, and returns its stderr.
 pub(crate) fn refused(output: &Output) -> String {
     let [out, err] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
     assert_eq!(output.status.code(), Some(1), "{out}{err}");
@@ -34,14 +34,14 @@ pub(crate) fn refused(output: &Output) -> String {
 async fn a_node_that_is_drained_by_command_has_ended_when_the_command_has() {
     let mut server = Server::start().await;
     let socket = server.folder().join("control.sock");
-    let mode = std::fs::metadata(&socket).expect("it is there").mode();
+    let mode = std::fs::metadata(&socket).expect("the socket exists").mode();
     assert_eq!(mode & 0o777, 0o600);
     let (_, client) = connected_guest(&server).await;
     let said = said(&operate(&server, &["drain"]).await);
     assert!(said.contains("node 1 (process ") && said.contains("node 1 has ended"), "{said}");
     is_cut(&client).await;
     assert!(server.died().await.success());
-    assert!(!socket.exists(), "nothing is left of it");
+    assert!(!socket.exists(), "the socket is removed");
     assert!(refused(&operate(&server, &["drain"]).await).contains("no node serves"));
 }
 
@@ -60,8 +60,8 @@ async fn draining_twice_is_draining_once() {
     for drained in [first, second] {
         assert!(said(&drained).contains("has ended"));
     }
-    assert!(trio.nodes[leader].died().await.success(), "it was not ended by force");
-    assert_ne!(trio.leader((leader + 1) % 3).await, leader, "the lead was handed over");
+    assert!(trio.nodes[leader].died().await.success(), "the node exited cleanly");
+    assert_ne!(trio.leader((leader + 1) % 3).await, leader, "leadership was transferred");
 }
 
 #[tokio::test]
@@ -80,7 +80,7 @@ async fn a_health_check_says_what_the_node_says_at_ready() {
 async fn what_a_killed_node_left_behind_is_no_node() {
     let mut server = Server::start().await;
     server.kill9();
-    assert!(server.folder().join("control.sock").exists(), "it had no time to clean up");
+    assert!(server.folder().join("control.sock").exists(), "the killed node left its socket behind");
     assert!(refused(&operate(&server, &["drain"]).await).contains("no node serves"));
     server.restart().await;
     said(&operate(&server, &["drain"]).await);
@@ -100,11 +100,11 @@ async fn a_folder_that_is_none_and_a_hanging_node_are_told_apart() {
 
 #[tokio::test]
 async fn a_command_finds_the_only_node_below_the_usual_folder_and_names_them_if_there_are_more() {
-    let home = tempfile::tempdir().expect("make a folder");
+    let home = tempfile::tempdir().expect("create a directory");
     let data = home.path().join("data");
-    std::fs::create_dir(&data).expect("make a folder");
+    std::fs::create_dir(&data).expect("create a directory");
     let node = async || {
-        let folder = tempfile::tempdir_in(&data).expect("make a folder");
+        let folder = tempfile::tempdir_in(&data).expect("create a directory");
         let mut server = Options::default().on(folder);
         server.restart().await;
         server
@@ -112,30 +112,30 @@ async fn a_command_finds_the_only_node_below_the_usual_folder_and_names_them_if_
     let status = || {
         let mut command = Command::new(BINARY);
         command.args(["cluster", "status"]).current_dir(&home).env_clear();
-        command.output().expect("the binary can be started")
+        command.output().expect("run the binary")
     };
     let first = node().await;
     assert!(said(&status()).contains("leader"));
     let second = node().await;
     let why = refused(&status());
     for folder in [first.folder(), second.folder()] {
-        let name = folder.file_name().and_then(|name| name.to_str()).expect("it is plain");
+        let name = folder.file_name().and_then(|name| name.to_str()).expect("the name is valid UTF-8");
         assert!(why.contains(name) && why.contains("--data-dir"), "{why}");
     }
 }
 
 #[tokio::test]
 async fn another_user_cannot_operate_a_node() {
-    if std::fs::metadata("/proc/self").expect("there is /proc").uid() != 0 {
-        // Only root can be somebody else.
+    if std::fs::metadata("/proc/self").expect("/proc is mounted").uid() != 0 {
+        // Only root can run as another user.
         return;
     }
     let server = Server::start().await;
-    // The folder may be entered; the socket is what keeps others out.
-    std::fs::set_permissions(server.folder(), Permissions::from_mode(0o755)).expect("it is ours");
+    // Make the directory accessible, so that only the socket's permissions keep other users out.
+    std::fs::set_permissions(server.folder(), Permissions::from_mode(0o755)).expect("the test owns the directory");
     let mut command = Command::new(BINARY);
     command.args(["drain", "--data-dir"]).arg(server.folder()).env_clear().uid(65_534).gid(65_534);
-    let output = command.output().expect("the binary can be started");
+    let output = command.output().expect("run the binary");
     assert!(refused(&output).contains("only by the user that runs it"));
     let ready = Http::get(&server, "/ready").send().await;
     assert_eq!(ready.status, 200);

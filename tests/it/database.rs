@@ -1,5 +1,5 @@
-//! Players in a PostgreSQL database of the operator's own: what is there is adopted, its constraints decide,
-//! and its absence is no disaster.
+//! Players stored in the operator's PostgreSQL database: existing tables are adopted, their constraints are enforced,
+//! and an outage is tolerated.
 
 use hyper::StatusCode;
 use serde_json::{Value, json};
@@ -31,15 +31,15 @@ async fn post(server: &Server, path: &str, body: &Value) -> Answer {
     Http::post(server, path).json(body).send().await
 }
 
-/// Asks for a code to bind this address, and reads it in the mail that the server writes to its log: the
-/// table does not have it.
+/// Requests a code to bind this email address, and reads it from the email that the server logs. The table only stores
+/// a hash.
 async fn code(server: &Server, database: &Database, email: &str, player: &str) -> String {
     let body = json!({"email": email, "playerId": player, "purpose": "bind"});
     let sent = post(server, SEND, &body).await;
     assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
     let mail = || async { server.log().find(|line| line.contains(email)) };
-    let mail = eventually("the mail in the log", mail, Option::is_some).await;
-    let mail = mail.expect("it is there");
+    let mail = eventually("the email in the logs", mail, Option::is_some).await;
+    let mail = mail.expect("the line was found");
     let mut numbers = mail.split(|c: char| !c.is_ascii_digit()).filter(|word| word.len() == 6);
     let code = numbers.find(|word| !mail.contains(&format!("{word}Z"))).expect("six digits");
     let kept =
@@ -52,7 +52,7 @@ fn with_code(email: &str, code: &str, player: &str) -> Value {
     json!({"email": email, "code": code, "playerId": player})
 }
 
-/// What a start that must fail has to say.
+/// Runs a server that is expected to fail at startup, and returns its exit code and output.
 async fn refusal(options: Options) -> (Option<i32>, String) {
     let output = options.run_to_end().await;
     let text = [output.stdout, output.stderr].concat();
@@ -67,7 +67,7 @@ async fn supabases_api_alone_is_refused_with_where_to_find_the_connection_string
     for part in ["DATABASE_URL", "connection", "Session pooler", "[YOUR-PASSWORD]"] {
         assert!(text.contains(part), "{part}: {text}");
     }
-    // With the connection string it does not matter, and neither does its name.
+    // With a connection string, under either name, the API URL is ignored.
     let database = Database::fresh().await;
     let options = Server::with(api.0, api.1).env("SUPABASE_DB_URL", &database.url);
     let server = options.start().await;
@@ -87,7 +87,7 @@ async fn a_connection_string_that_leads_nowhere_is_refused_without_showing_it() 
         assert!(text.contains("DATABASE_URL is (hidden)"), "{text}");
         assert!(!text.contains(PASSWORD), "{text}");
     }
-    // The address is right, the password is not.
+    // Correct address, wrong password.
     let database = Database::fresh().await;
     let url = database.url.replace(PASSWORD, "another-password");
     let (code, text) = refusal(Server::with("DATABASE_URL", &url)).await;
@@ -131,7 +131,7 @@ async fn a_cluster_keeps_its_players_where_it_began_to() {
     let mut server = one.used_by(Options::default()).start().await;
     let id = guest(&server).await;
 
-    // In another database; and in none, where the name is set to nothing.
+    // Try another database, and no database by leaving the setting empty.
     for (url, text) in [(&*other.url, "names another database"), ("", "set DATABASE_URL")] {
         server.terminate().await;
         server.change("DATABASE_URL", url);
@@ -144,9 +144,9 @@ async fn a_cluster_keeps_its_players_where_it_began_to() {
         assert_eq!(check(&server, &id).await.status, StatusCode::OK);
     }
 
-    assert_eq!(other.sql("select to_regclass('players') is null"), "t", "nothing was made there");
+    assert_eq!(other.sql("select to_regclass('players') is null"), "t", "no tables were created there");
 
-    // And the other way round.
+    // Nor can a cluster without a database switch to one.
     let mut server = Server::start().await;
     guest(&server).await;
     server.terminate().await;
@@ -194,8 +194,8 @@ async fn a_retried_request_is_done_once_through_whichever_node() {
     assert_eq!(rename(0, "first", "Ann").await.status, StatusCode::OK);
     assert_eq!(rename(1, "second", "Bea").await.status, StatusCode::OK);
     let again = rename(2, "first", "Ann").await.json();
-    assert_eq!(again["data"]["playerName"], "Ann", "the first time's answer");
-    assert_eq!(database.sql("select name from players"), "Bea", "and nothing else");
+    assert_eq!(again["data"]["playerName"], "Ann", "the original reply");
+    assert_eq!(database.sql("select name from players"), "Bea", "the retry changed nothing");
 }
 
 #[tokio::test]

@@ -1,5 +1,5 @@
-//! A node that is asked to stop makes way: balancers are told, its clients go elsewhere a few at a time, and
-//! nothing waits for its silence to be noticed.
+//! Draining on shutdown: load balancers are notified, clients are disconnected gradually, and nothing waits for the
+//! liveness timeout.
 
 use futures::future::join_all;
 use hyper::Method;
@@ -17,7 +17,7 @@ fn unhurried(options: Options) -> Options {
     options
         .env("DRAIN_NOTICE", "1")
         .env("DRAIN_PERIOD", "2")
-        // Its silence is not what tells the others.
+        // The other nodes must not rely on the liveness timeout.
         .env("NODE_GONE_AFTER_MS", "600000")
         .env("DISCONNECT_GRACE_PERIOD_TTL", "0")
 }
@@ -42,14 +42,14 @@ async fn a_node_that_is_asked_to_stop_makes_way_and_costs_nobody_a_battle() {
     let closed = || async { clients.iter().filter(|client| client.is_closed()).count() };
     let watching = async {
         let ready = || async { Http::to(address, Method::GET, "/ready").send().await };
-        let draining = eventually("not ready", ready, |ready| ready.status == 503).await;
+        let draining = eventually("the node to be unready", ready, |ready| ready.status == 503).await;
         assert_eq!(draining.json()["state"], "draining");
-        assert_eq!(closed().await, 0, "balancers come first");
-        let first = eventually("a first client that is cut", closed, |closed| *closed > 0).await;
-        assert!(first < CLIENTS, "one after the other");
+        assert_eq!(closed().await, 0, "load balancers are notified first");
+        let first = eventually("the first client to be disconnected", closed, |closed| *closed > 0).await;
+        assert!(first < CLIENTS, "clients are disconnected gradually");
         let poll = "/socket.io/?EIO=4&transport=polling&playerId=x";
         let refused = Http::to(address, Method::GET, poll).send().await;
-        assert_eq!(refused.status, 503, "nobody new is let in");
+        assert_eq!(refused.status, 503, "new clients are rejected");
     };
     let (status, ()) = tokio::join!(trio.nodes[going].terminate(), watching);
     assert!(status.success());
@@ -58,13 +58,13 @@ async fn a_node_that_is_asked_to_stop_makes_way_and_costs_nobody_a_battle() {
     }
 
     let healthy = || async { trio.stats(third).await["instances"]["healthy"].as_u64() };
-    eventually("two nodes", healthy, |healthy| *healthy == Some(2)).await;
+    eventually("two healthy nodes", healthy, |healthy| *healthy == Some(2)).await;
     duel.a.reconnect(&trio.nodes[third]).await;
     duel.a.client.resume().await;
     duel.attack_once(asked).await;
     trio.nodes[going].restart().await;
     eventually(
-        "three nodes",
+        "three healthy nodes",
         || async { trio.stats(third).await["instances"]["healthy"].as_u64() },
         |healthy| *healthy == Some(3),
     )
@@ -81,19 +81,19 @@ async fn all_nodes_are_restarted_one_by_one_and_each_costs_a_player_one_reconnec
     let ended = || async { roamers.ledger.ended("all_pet_fainted") };
     for at in 0..3 {
         let enough = ended().await + BATTLES as u64 / 2;
-        eventually("some battles to their ends", ended, |ended| *ended >= enough).await;
+        eventually("some battles to end", ended, |ended| *ended >= enough).await;
         let before = roamers.connected();
-        // As a balancer does: what is not ready gets nobody new.
+        // Like a load balancer, send no new clients to a node that is not ready.
         roamers.places.set(at, None);
         assert!(trio.nodes[at].terminate().await.success());
         trio.nodes[at].restart().await;
         let healthy = || async { trio.stats(at).await["instances"]["healthy"].as_u64() };
-        eventually("three nodes", healthy, |healthy| *healthy == Some(3)).await;
+        eventually("three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
         roamers.places.set(at, Some(trio.nodes[at].address()));
         let again = roamers.connected().iter().zip(before).map(|(now, before)| now - before).max();
-        assert!(again <= Some(1), "node {} cost somebody {again:?} reconnects", at + 1);
+        assert!(again <= Some(1), "restarting node {} cost a player {again:?} reconnects", at + 1);
     }
     let enough = ended().await + BATTLES as u64 / 2;
-    eventually("battles to their ends afterwards", ended, |ended| *ended >= enough).await;
-    assert_eq!(roamers.ledger.ended_otherwise_than("all_pet_fainted"), 0, "none was lost");
+    eventually("more battles to end after the restarts", ended, |ended| *ended >= enough).await;
+    assert_eq!(roamers.ledger.ended_otherwise_than("all_pet_fainted"), 0, "no battle ended early");
 }

@@ -1,4 +1,4 @@
-//! Certificates come to a running cluster, node by node, and then nothing goes without them.
+//! Enables peer TLS on a running cluster node by node, after which plaintext peers are rejected.
 
 use std::path::Path;
 
@@ -12,9 +12,9 @@ use crate::harness::{Duel, Fighter, eventually};
 const CERTS: &str = "PEER_CERTS";
 const TLS: &str = "PEER_TLS";
 
-/// Makes certificates for three nodes, as the page says.
+/// Creates certificates for three nodes, following the documented steps.
 async fn certificates(folder: &Path) {
-    let dir = folder.to_str().expect("a path of letters");
+    let dir = folder.to_str().expect("the path is valid UTF-8");
     for args in
         [&["certs", "init", "--dir", dir][..], &["certs", "node", "1", "2", "3", "--dir", dir]]
     {
@@ -23,7 +23,7 @@ async fn certificates(folder: &Path) {
     }
 }
 
-/// Restarts all nodes one by one with other settings; two players go on at the others.
+/// Does a rolling restart with new settings, while two players continue on the other nodes.
 async fn change_one_by_one(
     trio: &mut Trio,
     duel: &mut Duel,
@@ -42,11 +42,11 @@ async fn change_one_by_one(
     }
 }
 
-/// What a node says to a caller without certificates.
+/// Returns a node's response to a plaintext peer connection.
 async fn answer_to_a_plain_caller(port: u16) -> String {
-    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("it listens");
-    // A frame without a body that says hello.
-    stream.write_all(&[0, 0, 0, 0, 1]).await.expect("it takes it");
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).await.expect("the node listens");
+    // A `Hello` frame with an empty body.
+    stream.write_all(&[0, 0, 0, 0, 1]).await.expect("write the frame");
     let mut answer = Vec::new();
     let _ = stream.read_to_end(&mut answer).await;
     String::from_utf8_lossy(&answer).into_owned()
@@ -54,7 +54,7 @@ async fn answer_to_a_plain_caller(port: u16) -> String {
 
 #[tokio::test]
 async fn a_running_cluster_takes_certificates_node_by_node_and_then_lets_nobody_in_without() {
-    let folder = tempfile::tempdir().expect("make a folder");
+    let folder = tempfile::tempdir().expect("create a directory");
     certificates(folder.path()).await;
     let own = |at: usize| folder.path().join(format!("node-{}", at + 1)).display().to_string();
     let mut trio = Trio::start().await;
@@ -67,13 +67,13 @@ async fn a_running_cluster_takes_certificates_node_by_node_and_then_lets_nobody_
     change_one_by_one(&mut trio, &mut duel, [&own, &|_| "prefer".to_owned()]).await;
     assert!(!answer_to_a_plain_caller(trio.peer_port(0)).await.contains("TLS"));
     change_one_by_one(&mut trio, &mut duel, [&own, &|_| String::new()]).await;
-    assert!(answer_to_a_plain_caller(trio.peer_port(0)).await.contains("speak TLS alone"));
+    assert!(answer_to_a_plain_caller(trio.peer_port(0)).await.contains("requires TLS between nodes"));
     let (end, same) = duel.play(3, asked, true).await;
     assert_eq!(end.data, same.data);
 
     trio.nodes[1].kill9();
     trio.nodes[1].change(CERTS, "");
     trio.nodes[1].start_again();
-    let told = || async { trio.nodes[1].says("nodes of this cluster speak TLS alone") };
-    eventually("the reason why it is not let in", told, |told| *told).await;
+    let told = || async { trio.nodes[1].says("this cluster requires TLS between nodes") };
+    eventually("the rejection to be logged", told, |told| *told).await;
 }

@@ -1,5 +1,5 @@
-//! The leader dies when an entry is committed and nobody was told: the worst moment for whoever waits. And a node whose
-//! consensus has panicked does not live on without it.
+//! Failpoint tests. The leader dies after committing an entry and before replying, which is the worst case for a
+//! waiting client. Also checks that a node exits if its consensus panics.
 
 use serde_json::{Value, json};
 
@@ -8,14 +8,15 @@ use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
 use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
 
-/// The request id at which the first node dies.
+/// The request id that triggers the failpoint.
 const DOOMED: &str = "doomed";
 
-/// The first node leads, and will die between the commit and the answer of the request [`DOOMED`].
+/// Starts a cluster whose first node is the leader, and will die between committing the request [`DOOMED`] and replying
+/// to it.
 async fn doomed_leader() -> Trio {
     let trio = Trio::start_with(|at, options: Options| match at {
         0 => options.env("FAILPOINTS", &format!("committed=return({DOOMED})")),
-        // They don't stand for election before they notice its death.
+        // The others start no election until they detect its death.
         _ => options.env("RAFT_ELECTION_MIN_MS", "40000").env("RAFT_ELECTION_MAX_MS", "60000"),
     });
     let trio = trio.await;
@@ -36,17 +37,17 @@ async fn a_join_that_the_leader_died_of_counts_once_when_it_is_retried_elsewhere
     let join = [late.team.clone(), doomed()];
     late.client.emit_for_ack("joinMatchmaking", &join).await;
     trio.nodes[0].died().await;
-    assert!(late.client.events("matchSuccess").is_empty(), "nobody was told");
+    assert!(late.client.events("matchSuccess").is_empty(), "the match was not delivered");
 
     late.reconnect(&trio.nodes[2]).await;
     let answer = late.client.ok("joinMatchmaking", &join).await;
-    assert_eq!(answer, json!({"status": "QUEUED"}), "the answer of the first time");
+    assert_eq!(answer, json!({"status": "QUEUED"}), "the original reply");
     let room = early.matched().await;
     let battle = late.state().await;
-    assert_eq!(battle["players"].as_array().map(Vec::len), Some(2), "its battle is there");
+    assert_eq!(battle["players"].as_array().map(Vec::len), Some(2), "the battle exists");
     let duel = Duel { a: early, b: late, room };
     duel.ready().await;
-    assert_eq!(duel.a.client.events("matchSuccess").len(), 1, "paired once");
+    assert_eq!(duel.a.client.events("matchSuccess").len(), 1, "matched once");
     for node in [1, 2] {
         let one_room =
             |stats: &Value| stats["rooms"]["total"] == 1 && stats["matchmaking"]["queueSize"] == 0;
@@ -64,13 +65,13 @@ async fn a_join_through_another_node_is_answered_once_though_the_leader_died_of_
     let id = late.client.emit_for_ack("joinMatchmaking", &join).await;
     trio.nodes[0].died().await;
     let answer = late.client.ack(id, "joinMatchmaking").await;
-    assert_eq!(answer["data"], json!({"status": "QUEUED"}), "by the next leader: {answer}");
+    assert_eq!(answer["data"], json!({"status": "QUEUED"}), "the new leader replies: {answer}");
     let room = early.matched().await;
     assert_eq!(late.matched().await, room);
     let duel = Duel { a: early, b: late, room };
     duel.ready().await;
     for fighter in [&duel.a, &duel.b] {
-        assert_eq!(fighter.client.events("matchSuccess").len(), 1, "paired once");
+        assert_eq!(fighter.client.events("matchSuccess").len(), 1, "matched once");
     }
 }
 
@@ -86,7 +87,7 @@ async fn a_choice_that_the_leader_died_of_is_made_once_and_stands() {
     duel.a.client.emit_for_ack("submitPlayerSelection", &submit).await;
     trio.nodes[0].died().await;
 
-    // The turn is over before its retry, which must not be a choice of the next one.
+    // The turn ends before the retry, which must not count as a choice for the next turn.
     duel.b.attack().await;
     let end = duel.b.message("TURN_END").await;
     let turn = messages(&duel.b.client);
@@ -94,10 +95,10 @@ async fn a_choice_that_the_leader_died_of_is_made_once_and_stands() {
     assert_eq!(used.count(), 2, "both choices were played");
     duel.a.reconnect(&trio.nodes[2]).await;
     let answer = duel.a.client.ok("submitPlayerSelection", &submit).await;
-    assert_eq!(answer, json!({"status": "ACTION_ACCEPTED"}), "the answer of the first time");
+    assert_eq!(answer, json!({"status": "ACTION_ACCEPTED"}), "the original reply");
     duel.b.wait_until_asked(end.sequence).await;
     let timer = duel.a.client.ok("getPlayerTimerState", &[json!({"playerId": duel.a.id})]).await;
-    assert_eq!(timer["state"], "running", "nothing is chosen for the next turn");
+    assert_eq!(timer["state"], "running", "no choice was made for the next turn");
 }
 
 #[tokio::test]
@@ -108,7 +109,7 @@ async fn a_node_whose_consensus_has_panicked_ends_and_is_whole_when_it_is_back()
     let id = guest(&server).await;
     let create = Http::post(&server, "/api/v1/auth/create-guest").header("idempotency-key", DOOMED);
     let answer = create.exchange().await;
-    assert!(answer.is_ok_and(|answer| answer.status == 503), "nobody knows what became of it");
+    assert!(answer.is_ok_and(|answer| answer.status == 503), "the outcome is unknown");
     let log = server.log();
     assert!(!server.died().await.success());
     let why = log.find(|line| line.contains("this node can't go on: consensus panicked"));

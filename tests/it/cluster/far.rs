@@ -1,17 +1,17 @@
-//! Nodes in different regions: the way between them is long, and never the same twice.
+//! Nodes in different regions, with high and variable latency between them.
 
 use crate::harness::cluster::Trio;
 use crate::harness::{Duel, Fighter, Http, eventually};
 use crate::members::{cluster, listens};
 
-/// Of one way, milliseconds: 150 there and back, more or less.
+/// One-way latency in milliseconds, for a round-trip time of about 150 ms.
 const LENGTH_MS: std::ops::Range<u64> = 60..90;
 
-/// Chooses, and again if nobody leads for so long that the player is asked to.
+/// Submits a choice, retrying while there is no leader.
 async fn attack(fighter: &Fighter) {
     let choice = fighter.available().await[0].clone();
     let choose = || fighter.client.ask("submitPlayerSelection", std::slice::from_ref(&choice));
-    eventually("a choice that counts", choose, |answer| answer["status"] == "SUCCESS").await;
+    eventually("an accepted choice", choose, |answer| answer["status"] == "SUCCESS").await;
 }
 
 #[tokio::test]
@@ -20,21 +20,21 @@ async fn nodes_in_different_regions_form_a_cluster_play_and_survive_their_leader
     let leader = trio.leader(0).await;
     let terms = trio.terms().await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
-    // With tokens, which only count on a node that is sure of its knowledge.
+    // These players use tokens, which a node only accepts while its state is fresh.
     let a = Fighter::new(&trio.nodes[second], 0).await;
     let b = Fighter::new(&trio.nodes[third], 1).await;
     let duel = Duel::pair(a, b).await;
     duel.ready().await;
     let last = duel.attack_once(-1).await;
 
-    // Somebody comes in, and gets all that was before.
+    // A new node joins and catches up.
     let newcomer = trio.newcomer(4);
     let mut node = newcomer.options.launch();
     listens(&newcomer.place).await;
     let added = cluster(&trio.nodes[second], &["add", &newcomer.place]).await;
     assert!(added.contains("node 4 is a learner"), "{added}");
     node.until_ready().await;
-    assert_eq!(trio.terms().await, terms, "nobody was missed");
+    assert_eq!(trio.terms().await, terms, "no election took place");
 
     trio.nodes[leader].kill9();
     attack(&duel.a).await;
@@ -43,8 +43,8 @@ async fn nodes_in_different_regions_form_a_cluster_play_and_survive_their_leader
     assert_eq!(turn.sequence, duel.a.message_after(last, "TURN_END").await.sequence);
     trio.restart_dead().await;
     let ready = || async { Http::get(&trio.nodes[leader], "/ready").send().await.status.as_u16() };
-    eventually("the old leader among them", ready, |status| *status == 200).await;
-    // And nobody between them remembers a connection.
+    eventually("the old leader to be ready", ready, |status| *status == 200).await;
+    // Silently drop all connections between the nodes.
     links.lose_connections();
     duel.a.attack().await;
     duel.b.attack().await;

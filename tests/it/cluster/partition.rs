@@ -1,4 +1,4 @@
-//! A node that the others can't reach: it says so, keeps its sockets, and goes on once it is reached.
+//! A partitioned node returns errors, keeps its sockets open, and recovers when the partition heals.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::harness::process::Options;
 use crate::harness::socket::Client;
 use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
 
-/// A node without a majority answers within 5 s (contract 3.3), and this leaves time for the way.
+/// A node without a majority responds within 5 s (contract 3.3). The rest is allowance for latency.
 const ANSWER_MAX: Duration = Duration::from_secs(7);
-/// By REST, too. No claim about speed: what waits for a majority would wait for as long as there is none.
+/// Timeout for REST responses. It only has to detect requests that wait indefinitely for a majority.
 const REST_ANSWER_MAX: Duration = Duration::from_secs(10);
 
 #[tokio::test]
@@ -27,7 +27,7 @@ async fn a_leader_that_is_cut_off_refuses_keeps_its_sockets_and_recovers() {
 }
 
 async fn cut_off(is_leader: bool) {
-    // Nobody is counted out meanwhile; what happens then is another test.
+    // No node is marked dead in this test; another test covers that.
     let patient = |_, options: Options| options.env("NODE_GONE_AFTER_MS", "600000");
     let (trio, links) = Trio::start_apart(patient).await;
     let leader = trio.leader(0).await;
@@ -63,7 +63,7 @@ async fn cut_off(is_leader: bool) {
     );
     assert_eq!(cancel_refused, texts("CANCEL_FAILED", "CLUSTER_UNAVAILABLE"));
 
-    // The majority goes on, and whoever is connected to the node that is alone stays connected.
+    // The majority keeps serving, and the partitioned node's clients stay connected.
     guest(&trio.nodes[second]).await;
     guest(&trio.nodes[third]).await;
     duel.b.attack().await;
@@ -76,12 +76,12 @@ async fn cut_off(is_leader: bool) {
     insist(&duel.a.client, "submitPlayerSelection", &submit).await;
     duel.a.message("TURN_END").await;
     duel.b.message("TURN_END").await;
-    // Cancelled or not while it was unknown: from here on it is known.
+    // The earlier cancellation had an unknown outcome, so repeat it.
     insist(&queued.client, "cancelMatchmaking", &[]).await;
     let waiting = || async { trio.stats(third).await["matchmaking"]["queueSize"].clone() };
     let matched = joining.client.events("matchSuccess").len();
     let wanted = json!(1 - matched);
-    eventually("each ticket once", waiting, |queue| *queue == wanted).await;
+    eventually("each ticket to be counted once", waiting, |queue| *queue == wanted).await;
 }
 
 #[tokio::test]
@@ -99,8 +99,8 @@ async fn the_last_node_that_lives_answers_rest_in_time_and_serves_once_another_i
     }
 }
 
-/// Without a majority REST refuses what would change something or is for the leader to say, and tells
-/// what this node knows by itself: all of it in time.
+/// Asserts that without a majority, REST promptly rejects writes and reads that need the leader, and serves reads from
+/// local state.
 async fn rest_is_answered(node: &Server, known: &str) {
     let rename = json!({"playerId": known, "name": "Nobody"});
     let check = |id: &str| Http::get(node, &format!("/api/v1/auth/check-player/{id}"));
@@ -111,7 +111,7 @@ async fn rest_is_answered(node: &Server, known: &str) {
     ];
     let told = [check(known), Http::get(node, "/health"), Http::get(node, "/cluster/status")];
     let answers = join_all(refused.into_iter().chain(told).map(Http::send));
-    let answers = timeout(REST_ANSWER_MAX, answers).await.expect("each is answered in time");
+    let answers = timeout(REST_ANSWER_MAX, answers).await.expect("every request gets a response in time");
     let (refused, told) = answers.split_at(3);
     for answer in refused {
         answer.assert_error(503, "CLUSTER_UNAVAILABLE", None);
@@ -128,7 +128,7 @@ async fn refusal(client: &Client, name: &str, args: &[Value]) -> (String, String
     (text("code"), text("details"))
 }
 
-/// Asks again, as clients do that were told to.
+/// Retries a request until it succeeds, as clients do after a retryable error.
 async fn insist(client: &Client, name: &str, args: &[Value]) {
     let ask = || client.ask(name, args);
     eventually("success", ask, |answer| answer["status"] == "SUCCESS").await;

@@ -1,4 +1,4 @@
-//! A process that hangs is counted out; when it goes on, it comes back as a new one.
+//! A hung process is marked dead, and rejoins as a new incarnation when it resumes.
 
 use crate::harness::cluster::Trio;
 use crate::harness::{DEADLINE, Dial, Duel, Fighter, eventually, guest};
@@ -25,13 +25,13 @@ async fn hang(is_leader: bool) {
     let newcomer = guest(&trio.nodes[others[0]]).await;
 
     trio.nodes[hanging].pause();
-    let gone = "a node was silent and is counted out";
+    let gone = "marked an unresponsive node dead";
     let counted_out = || async { others.iter().any(|node| trio.nodes[*node].says(gone)) };
-    eventually("counting out", counted_out, |counted_out| *counted_out).await;
+    eventually("the node to be marked dead", counted_out, |counted_out| *counted_out).await;
     duel.b.attack().await;
 
     trio.nodes[hanging].unpause();
-    // In the moment in which it learns that it was counted out, somebody new is let in all the same.
+    // A new client can connect even while the node is discovering that it was marked dead.
     let newcomer = Dial::player(&trio.nodes[hanging], &newcomer).open().await;
     newcomer.settle().await;
     duel.a.client.closed_within(DEADLINE).await;
@@ -42,5 +42,5 @@ async fn hang(is_leader: bool) {
     duel.a.wait_until_asked(turn.sequence).await;
     let asked = duel.b.wait_until_asked(turn.sequence).await;
     let (end, same) = duel.play(13, asked, true).await;
-    assert_eq!(end.data, same.data, "both saw the same end");
+    assert_eq!(end.data, same.data, "both players saw the same end");
 }

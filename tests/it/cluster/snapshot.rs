@@ -1,5 +1,5 @@
-//! A node that missed so much that the log is gone gets a snapshot, while it holds players, and also when
-//! the snapshot is broken off in its middle.
+//! A node that is behind the purged log catches up from a snapshot, also while it has connected players and when the
+//! transfer is interrupted.
 
 use std::slice;
 
@@ -14,29 +14,29 @@ use crate::harness::process::Options;
 use crate::harness::{Duel, Fighter, Http, Server, eventually, guest};
 use crate::metrics::scrape;
 
-/// Entries from one snapshot to the next, and entries kept behind one: as few as can be.
+/// Entries between snapshots, and entries retained behind one. This is the minimum.
 const ENTRIES: u64 = 100;
-/// Guests of a snapshot that is sent in three pieces.
+/// Number of guests for a snapshot of three chunks.
 const GUESTS: usize = 8_000;
-/// What has been sent of it in the middle of the third piece.
+/// Bytes transferred by the middle of the third chunk.
 const MIDDLE_BYTES: usize = 600_000;
-const COMES: &str = "a snapshot is coming in";
+const COMES: &str = "receiving a snapshot";
 const INSTALLED: &str = "a peer's snapshot is installed";
 
 fn forgetful(options: Options) -> Options {
     options
         .env("RAFT_SNAPSHOT_ENTRIES", &ENTRIES.to_string())
         .env("RAFT_KEEP_ENTRIES", &ENTRIES.to_string())
-        // Nobody's turn runs out, however slow the machine is.
+        // No turn may time out, however slow the host is.
         .env("TURN_TIME_LIMIT", "600")
 }
 
-/// An index of a node's log: up to which entry it is `applied`, `purged` and so on.
+/// Reads one of a node's Raft indexes from its metrics: `applied`, `purged` and so on.
 async fn upto(node: &Server, what: &str) -> u64 {
     scrape(node).await.sum("serverv2_raft_index", &[("upto", what)]) as u64
 }
 
-/// Makes guests until the logs of these nodes no longer tell what came after this position.
+/// Creates guests until both nodes have purged their logs beyond the given index.
 async fn forget(nodes: [&Server; 2], after: u64) {
     let forgotten = || async {
         for number in 0..40 {
@@ -51,9 +51,9 @@ async fn forget(nodes: [&Server; 2], after: u64) {
 async fn a_snapshot_in_the_middle_of_battles_leaves_out_no_message_and_no_match() {
     let start = Trio::start_apart(|_, options: Options| {
         forgetful(options)
-            // Nobody is counted out meanwhile: the sockets stay.
+            // No node is marked dead, so the sockets stay open.
             .env("NODE_GONE_AFTER_MS", "600000")
-            // The battle goes on without those who can't choose, and is not over too soon.
+            // Turns time out for the partitioned players, so the battle continues without ending too soon.
             .env("TURN_TIME_LIMIT", "2")
     });
     let (trio, links) = start.await;
@@ -78,20 +78,20 @@ async fn a_snapshot_in_the_middle_of_battles_leaves_out_no_message_and_no_match(
     forget([&trio.nodes[second], &trio.nodes[third]], known).await;
     let first = duel.b.message_after(before, "TURN_END").await;
     let without = duel.b.message_after(first.sequence, "TURN_END").await.sequence;
-    assert!(newest(&duel.a) < without, "it can't know");
-    assert!(waiting.client.events("matchSuccess").is_empty(), "nor this");
+    assert!(newest(&duel.a) < without, "the partitioned player has not received the turn");
+    assert!(waiting.client.events("matchSuccess").is_empty(), "nor has the waiting player received the match");
 
     links.heal();
     let installed = || async { trio.nodes[away].says(INSTALLED) };
-    eventually("a snapshot for the node that was away", installed, |installed| *installed).await;
+    eventually("the lagging node to install a snapshot", installed, |installed| *installed).await;
     assert_eq!(waiting.matched().await, room);
-    // The battles of that node go on, with turns that began after the install.
+    // That node's battles continue with turns that start after the snapshot was installed.
     for fighter in [&duel.a, &both_there.a, &both_there.b] {
         let now = newest(fighter).max(without);
         let turn = fighter.message_after(now, "TURN_ACTION").await;
         fighter.message_after(turn.sequence, "TURN_END").await;
     }
-    // Everybody hears the same to the end; the client checks that no number is missing.
+    // Both players receive the same messages to the end, with no sequence number missing.
     for (duel, leaves) in [(&duel, &duel.a), (&both_there, &both_there.b)] {
         leaves.submit(&leaves.surrender()).await;
         let (end, same) = tokio::join!(duel.a.message("BATTLE_END"), duel.b.message("BATTLE_END"));
@@ -110,12 +110,12 @@ fn numbers(story: &[Message]) -> Vec<i64> {
     story.iter().map(|message| message.sequence).collect()
 }
 
-/// The number of the last message that a player has heard.
+/// Returns the sequence number of the last message that a player has received.
 fn newest(fighter: &Fighter) -> i64 {
     numbers(&messages(&fighter.client)).last().copied().unwrap_or(-1)
 }
 
-/// A cluster of which one node is in the middle of getting a snapshot, and what it must not lose.
+/// A cluster in which one node is halfway through receiving a snapshot, and the data that it must not lose.
 struct Amid {
     trio: Trio,
     links: Links,
@@ -139,7 +139,7 @@ impl Amid {
         let mut told = callers.stop().await;
         trio.nodes[away].kill9();
         let known = upto(&trio.nodes[leader], "written").await;
-        // It knows neither this battle nor these guests.
+        // The stopped node misses this battle and these guests.
         let duel = Duel::started(&trio.nodes[third]).await;
         duel.attack_once(-1).await;
         let late = Callers::on(slice::from_ref(&trio.nodes[third]), 1);
@@ -151,28 +151,28 @@ impl Amid {
         links.hold_after(MIDDLE_BYTES, away);
         trio.nodes[away].start_again();
         links.held(1).await;
-        // It has said so before it got this far; its log is read a moment later.
+        // The node has already logged this, but its output is read with a delay.
         let comes = || async { trio.nodes[away].says(COMES) };
-        eventually("a snapshot that comes in", comes, |comes| *comes).await;
+        eventually("a snapshot transfer to start", comes, |comes| *comes).await;
         assert!(!trio.nodes[away].says(INSTALLED));
         Self { trio, links, leader, away, third, told, duel, seen }
     }
 
-    /// All nodes run. The one that was away got a whole snapshot, and lacks nothing of what it tells.
+    /// With all nodes running, asserts that the lagging node installed a complete snapshot and lacks no data.
     async fn assert_nothing_is_missing(mut self) {
         let nodes = &self.trio.nodes;
-        assert!(nodes[self.away].says(INSTALLED), "it is ready");
+        assert!(nodes[self.away].says(INSTALLED), "a ready node has installed the snapshot");
         let applied = || async {
             let [one, two, three] = [0, 1, 2].map(|at| upto(&nodes[at], "applied"));
             tokio::join!(one, two, three)
         };
-        eventually("the same everywhere", applied, |all| all.0 == all.1 && all.1 == all.2).await;
+        eventually("all nodes to apply the same index", applied, |all| all.0 == all.1 && all.1 == all.2).await;
         let some: Vec<String> = self.told.iter().step_by(8).cloned().collect();
         let lost = missing(slice::from_ref(&nodes[self.away]), &some).await;
         assert!(lost.is_empty(), "{} of {} guests are lost", lost.len(), some.len());
 
         self.duel.a.reconnect(&nodes[self.away]).await;
-        assert_eq!(self.duel.a.client.resume().await, self.seen, "the battle as it was");
+        assert_eq!(self.duel.a.client.resume().await, self.seen, "the battle state is unchanged");
         self.duel.a.attack().await;
         self.duel.b.attack().await;
         let [here, there] = [&self.duel.a, &self.duel.b];
@@ -198,10 +198,10 @@ async fn a_node_that_is_killed_amid_a_snapshot_gets_it_from_the_start_and_lacks_
 async fn a_leader_that_is_killed_amid_a_snapshot_is_succeeded_by_one_that_sends_it() {
     let mut amid = Amid::begin().await;
     amid.trio.nodes[amid.leader].kill9();
-    // What its system would still have sent is lost with it.
+    // Data still in the dead leader's socket buffers is lost too.
     amid.links.break_held();
     amid.links.heal();
-    // Without the node that lacks everything there is no majority.
+    // The lagging node is needed for a majority.
     amid.trio.nodes[amid.away].until_ready().await;
     assert_eq!(amid.trio.leader(amid.away).await, amid.third);
     amid.trio.nodes[amid.leader].restart().await;

@@ -1,4 +1,4 @@
-//! Tokens where there are several nodes: what one is told holds at all of them, also at one that is alone.
+//! Tokens in a cluster: a revocation on one node applies on all nodes, including a partitioned one.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ async fn a_logout_through_one_node_holds_at_all_of_them() {
     }
     let logout = by(&ann.access, &trio.nodes[0], Method::POST, "/api/v1/auth/logout").send().await;
     assert_eq!(logout.status, 200, "{logout:?}");
-    // No waiting: whoever was told that he is logged out is.
+    // No waiting: an acknowledged logout is already in effect everywhere.
     for node in &trio.nodes {
         assert_eq!(verify(&ann.access, node).await, 401);
         assert_eq!(refusal(ann.dial(node)).await, "TOKEN_BLACKLISTED");
@@ -37,7 +37,7 @@ async fn a_logout_through_one_node_holds_at_all_of_them() {
         is_dismissed(client).await;
     }
 
-    // Nor is it forgotten when all of them die.
+    // The revocation also survives killing all nodes.
     let bob = Holder::of(&trio.nodes[0]).await;
     trio.nodes.iter_mut().for_each(|node| node.kill9());
     trio.nodes.iter_mut().for_each(|node| node.start_again());
@@ -46,7 +46,7 @@ async fn a_logout_through_one_node_holds_at_all_of_them() {
     }
     for node in &trio.nodes {
         let good = || verify(&bob.access, node);
-        eventually("a good token", good, |status| *status == 200).await;
+        eventually("a valid token to be accepted", good, |status| *status == 200).await;
         assert_eq!(verify(&ann.access, node).await, 401);
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
@@ -65,7 +65,7 @@ async fn a_refresh_through_two_nodes_at_once_gives_one_pair() {
     let client = Dial::player(&trio.nodes[0], &ann.id).token(&access).open().await;
     client.settle().await;
 
-    // The next step is made; whoever comes with the old token now has a copy of it.
+    // After the next refresh, any use of the old token must come from a copy.
     assert_eq!(refresh(&next, &trio.nodes[1]).await.0, 200);
     assert_eq!(refresh(&ann.refresh, &trio.nodes[2]).await.0, 401);
     is_dismissed(&client).await;
@@ -87,9 +87,9 @@ async fn a_session_is_ended_through_another_node_than_its_own() {
 
 #[tokio::test]
 async fn who_shows_a_token_while_the_majority_stands_still_is_answered_when_it_goes_on() {
-    /// Longer than a node is sure of what it knows.
+    /// Longer than a node's state stays fresh without a majority.
     const STANDSTILL: Duration = Duration::from_millis(1_100);
-    /// For a request to reach that node.
+    /// Time for a request to reach the node.
     const WAY: Duration = Duration::from_millis(200);
     let trio = trio().await;
     let leader = trio.leader(0).await;
@@ -101,7 +101,7 @@ async fn who_shows_a_token_while_the_majority_stands_still_is_answered_when_it_g
     let others = [1, 2].map(|step| &trio.nodes[(leader + step) % 3]);
     others.iter().for_each(|other| other.pause());
     sleep(STANDSTILL).await;
-    assert_eq!(verify(&bob.access, node).await, 401, "what is known is said at once");
+    assert_eq!(verify(&bob.access, node).await, 401, "a known revocation is reported immediately");
     let go_on = async {
         sleep(WAY).await;
         others.iter().for_each(|other| other.unpause());
@@ -129,13 +129,13 @@ async fn a_node_that_is_alone_can_not_say_whether_a_token_counts() {
     let told = by(&ann.access, node, Method::GET, "/api/v1/auth/verify").send().await;
     told.assert_error(503, "CLUSTER_UNAVAILABLE", None);
     assert_eq!(refusal(ann.dial(node)).await, "AUTHENTICATION_ERROR");
-    // The others know what they know, and wait no longer for the one than they must.
+    // The majority keeps serving, and waits no longer than necessary for the partitioned node.
     assert_eq!(verify(&ann.access, &trio.nodes[other]).await, 200);
     let logout =
         by(&ann.access, &trio.nodes[other], Method::POST, "/api/v1/auth/logout").send().await;
     assert_eq!(logout.status, 200);
-    assert_eq!(verify(&ann.access, node).await, 503, "it can't know of it, and does not say yes");
-    // Who is here by token must look for another node.
+    assert_eq!(verify(&ann.access, node).await, 503, "the partitioned node must not accept the token");
+    // Clients that authenticated with a token are disconnected, so that they use another node.
     is_cut(&client).await;
 
     links.heal();

@@ -1,4 +1,4 @@
-//! A node that can't serve yet says whom it waits for, and why.
+//! A node that cannot serve yet reports which peers it is waiting for, and why.
 
 use std::net::SocketAddr;
 
@@ -11,17 +11,17 @@ use crate::harness::ports::Port;
 use crate::harness::process::run_to_end;
 use crate::harness::{Duel, Http, Server, eventually};
 
-/// What its command line says of the cluster.
+/// Returns the output of `cluster status` on the node.
 async fn status(node: &Server) -> String {
     String::from_utf8_lossy(&operate(node, &["cluster", "status"]).await.stdout).into_owned()
 }
 
-/// What it answers at `/ready` before it is.
+/// Returns the node's `/ready` response while it is not ready.
 async fn not_ready(node: &Server) -> Value {
     let mark = "url=http://";
     let line = || async { node.log().find(|line| line.contains(mark)) };
-    let line = eventually("the line that says where it listens", line, Option::is_some).await;
-    let line = line.expect("waited for");
+    let line = eventually("the log line with the listen address", line, Option::is_some).await;
+    let line = line.expect("the line was found");
     let address = line.split(mark).nth(1).and_then(|rest| rest.split_whitespace().next());
     let address: SocketAddr = address.and_then(|it| it.parse().ok()).expect("an address");
     let answer = Http::to(address, hyper::Method::GET, "/ready").send().await;
@@ -29,7 +29,7 @@ async fn not_ready(node: &Server) -> Value {
     answer.json()
 }
 
-/// Waits until all three places where one looks say this.
+/// Waits until the reason appears in `cluster status`, in `/ready` and in the logs.
 async fn says(node: &Server, why: &str) {
     eventually(why, || status(node), |status| status.contains(why)).await;
     let ready =
@@ -76,20 +76,20 @@ async fn each_mistake_in_the_settings_of_a_first_cluster_is_called_by_its_name()
     drop(stranger);
 
     let other_list = plan.options(1).env("PEERS", &places[..2].join(",")).launch();
-    says(&first, "{1, 2} at node 2: all nodes need the same list").await;
+    says(&first, "{1, 2} on node 2: all nodes need the same list").await;
     drop(other_list);
 
     let twin = plan.options(1).env("NODE_ID", "3").launch();
-    says(&first, "node 3 answers where node 2 was expected").await;
+    says(&first, "reached node 3 instead of node 2").await;
     drop(twin);
 
     let lone = plan.options(1).env("PEERS", "").start().await;
-    says(&first, "its folder is not empty").await;
+    says(&first, "its data directory is not empty").await;
     says(&first, &format!("serverv2 cluster add {}", places[0])).await;
     drop(lone);
 
-    let silent = TcpListener::bind(("127.0.0.1", plan.peer_port(1))).await.expect("it is free");
-    says(&first, "it takes the connection and says nothing").await;
+    let silent = TcpListener::bind(("127.0.0.1", plan.peer_port(1))).await.expect("the port is free");
+    says(&first, "it accepts the connection but does not respond").await;
     drop(silent);
 }
 
@@ -102,9 +102,9 @@ async fn wrong_addresses_are_called_by_their_name() {
     let peers = format!("1=127.0.0.1:{wrong},2={},3=nowhere.invalid:18102", server.address());
     let first = plan.options(0).env("PEERS", &peers).launch();
     let port = plan.peer_port(0);
-    says(&first, &format!("this node listens on {port} but PEERS says {wrong}")).await;
-    says(&first, "speaks HTTP").await;
-    says(&first, "its host name can't be resolved").await;
+    says(&first, &format!("this node listens on {port} but PEERS lists {wrong}")).await;
+    says(&first, "serves HTTP").await;
+    says(&first, "its host name cannot be resolved").await;
 }
 
 #[tokio::test]
@@ -114,7 +114,7 @@ async fn a_cluster_without_a_majority_says_who_is_missing() {
         node.kill9();
     }
     trio.nodes[1].start_again();
-    says(&trio.nodes[1], "no node leads: 2 of 3 voters must be there, 1 are").await;
+    says(&trio.nodes[1], "no leader: 2 of 3 voters are required, 1 reachable").await;
     says(&trio.nodes[1], &format!("node 1 at 127.0.0.1:{}: connection refused", trio.peer_port(0)))
         .await;
     trio.restart_dead().await;
@@ -133,7 +133,7 @@ async fn a_node_that_waits_to_be_taken_in_says_how() {
 async fn a_node_that_has_not_started_can_be_drained() {
     let plan = Trio::planned();
     let mut first = plan.options(0).launch();
-    eventually("its socket", || status(&first), |status| status.contains("waits")).await;
+    eventually("the control socket", || status(&first), |status| status.contains("waits")).await;
     assert!(said(&operate(&first, &["drain"]).await).contains("node 1 has ended"));
     assert!(first.died().await.success());
     let none = run_to_end(&["cluster", "status"], &[]).await;
@@ -150,9 +150,9 @@ async fn the_last_of_three_is_not_ready_whether_it_led_or_followed_and_is_again_
         for at in others {
             trio.nodes[at].kill9();
         }
-        says(&trio.nodes[last], "2 of 3 voters must be there, 1 are").await;
+        says(&trio.nodes[last], "2 of 3 voters are required, 1 reachable").await;
         trio.nodes[others[0]].restart().await;
         let ready = || async { Http::get(&trio.nodes[last], "/ready").send().await.status };
-        eventually("it is ready again", ready, |status| *status == 200).await;
+        eventually("the node to be ready again", ready, |status| *status == 200).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Wall clocks that jump: log time, which decides what a player has left, doesn't notice.
+//! Wall clock jumps do not affect log time, which determines the players' remaining time.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
 use crate::harness::{Duel, Fighter, Http, Server};
 
-/// Each node looks at its own file for what its clock is to show; only the wall clock follows.
+/// Gives each node its own wall clock, controlled by a file. Monotonic clocks are unaffected.
 fn with_own_clock(folder: &Path) -> impl Fn(usize, Options) -> Options {
     let library = faketime();
     move |at, options| {
@@ -28,22 +28,22 @@ fn faketime() -> String {
     let folders = ["x86_64-linux-gnu", "aarch64-linux-gnu"];
     let paths = folders.map(|folder| format!("/usr/lib/{folder}/faketime/libfaketimeMT.so.1"));
     let found = paths.into_iter().find(|path| Path::new(path).exists());
-    found.expect("the package faketime is installed, `make setup` does it")
+    found.expect("the faketime package is installed by `make setup`")
 }
 
 fn clock_file(folder: &Path, node: usize) -> String {
-    folder.join(format!("clock-{node}")).to_str().expect("its name is text").to_owned()
+    folder.join(format!("clock-{node}")).to_str().expect("the path is valid UTF-8").to_owned()
 }
 
 fn set_clock(folder: &Path, node: usize, seconds: i64) {
     let file = clock_file(folder, node);
-    // In one step: the node reads it at any moment.
+    // Replace the file atomically, because the node may read it at any time.
     let new = format!("{file}.new");
-    std::fs::write(&new, format!("{seconds:+}s\n")).expect("write the clock's file");
-    std::fs::rename(new, file).expect("put it in its place");
+    std::fs::write(&new, format!("{seconds:+}s\n")).expect("write the clock file");
+    std::fs::rename(new, file).expect("rename the clock file");
 }
 
-/// What a node's clock shows, in seconds of the day.
+/// Returns a node's wall clock time, in seconds since midnight.
 async fn shown(node: &Server) -> i64 {
     let health = Http::get(node, "/health").send().await.json();
     let time = health["timestamp"].as_str().expect("a time").to_owned();
@@ -52,13 +52,13 @@ async fn shown(node: &Server) -> i64 {
     (parts[0] * 60 + parts[1]) * 60 + parts[2]
 }
 
-/// How far a node's clock is ahead of another's.
+/// Returns how many seconds a node's clock is ahead of another's.
 async fn ahead(node: &Server, other: &Server) -> i64 {
     const DAY: i64 = 24 * 60 * 60;
     (shown(node).await - shown(other).await + DAY + DAY / 2).rem_euclid(DAY) - DAY / 2
 }
 
-/// The time that a player has left for all choices, in seconds.
+/// Returns a player's remaining total time, in seconds.
 async fn left(of: &Fighter, asked: &Fighter) -> f64 {
     let timer = asked.client.ok("getPlayerTimerState", &[json!({"playerId": of.id})]).await;
     assert_eq!(timer["state"], "running", "{timer}");
@@ -67,7 +67,7 @@ async fn left(of: &Fighter, asked: &Fighter) -> f64 {
 
 #[tokio::test]
 async fn a_leader_whose_clock_jumps_changes_no_players_time() {
-    let folder = tempfile::tempdir().expect("make a temporary folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let mut trio = Trio::start_with(with_own_clock(folder.path())).await;
     let leader = trio.leader(0).await;
     let [second, third] = [(leader + 1) % 3, (leader + 2) % 3];
@@ -80,14 +80,15 @@ async fn a_leader_whose_clock_jumps_changes_no_players_time() {
         set_clock(folder.path(), leader, jump);
         let off = ahead(&trio.nodes[leader], &trio.nodes[second]).await;
         assert!((off - jump).abs() <= 2, "its clock is {off} s ahead");
-        // Stamped by the leader: a turn of 100 s would be over, and 110 s for all of them.
+        // The leader stamps these entries. By its wall clock, the 100 s turn limit and the 110 s total would both have
+        // expired.
         asked = duel.attack_once(asked).await;
         for (of, asked) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
             let left = left(of, asked).await;
             assert!(left > 60.0, "{left} s of 110 are left");
         }
     }
-    // What comes after it goes on from there.
+    // The next leader continues from the same log time.
     trio.nodes[leader].kill9();
     asked = duel.attack_once(asked).await;
     for (of, by) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {

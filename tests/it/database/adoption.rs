@@ -1,4 +1,4 @@
-//! Tables that are there already.
+//! Adoption of existing tables.
 
 use hyper::StatusCode;
 use serde_json::json;
@@ -9,12 +9,12 @@ use crate::harness::postgres::Database;
 use crate::harness::process::Options;
 use crate::harness::{Dial, Http, guest, jwt};
 
-/// As the existing server has them: other names of constraints, a trigger, rows, and columns of its own.
+/// The Node server's schema, with its own constraint names, a trigger, rows and extra columns.
 const EXISTING: &str = include_str!("existing.sql");
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const BOB: &str = "0aB1cD2eF3gH4iJ5kL6mN";
 
-/// Everything in the existing tables.
+/// Returns all rows of the existing tables.
 fn rows(database: &Database) -> String {
     let tables = ["players", "player_stats", "battle_records", "email_verification_codes"];
     tables.map(|table| database.sql(&format!("select * from {table} order by 1"))).join("\n")
@@ -29,10 +29,10 @@ async fn an_existing_schema_is_adopted_with_all_its_rows() {
     let functions = "select count(*) from pg_proc where proname = 'search_players'";
     let server = database.used_by(Options::default()).env("JWT_SECRET", jwt::SECRET).start().await;
     assert_eq!(rows(&database), before);
-    assert_eq!(database.sql(functions), "1", "its own function is kept");
-    assert_eq!(database.sql("select search_players('x')"), "existing", "as it was");
+    assert_eq!(database.sql(functions), "1", "the existing function is kept");
+    assert_eq!(database.sql("select search_players('x')"), "existing", "and is unchanged");
 
-    // Its players are ours: by id, by address, with their tokens, and by the code of a moment before.
+    // Existing players work: by id, by email address, with their tokens, and with a code issued just before.
     let ann = check(&server, ANN).await.json();
     assert_eq!(
         ann["data"],
@@ -53,7 +53,7 @@ async fn an_existing_schema_is_adopted_with_all_its_rows() {
     let kept = "select level, is_registered, metadata ->> 'skin' from players where id = ";
     assert_eq!(database.sql(&format!("{kept}'{BOB}'")), "7|t|red");
 
-    // And new ones are rows like the others.
+    // New players are stored like the existing ones.
     let id = guest(&server).await;
     assert_eq!(database.sql(&format!("{kept}'{id}'")), "1|f|");
 }

@@ -1,4 +1,4 @@
-//! A database that goes, and comes back.
+//! Database outages and recovery.
 
 use hyper::StatusCode;
 use serde_json::json;
@@ -33,11 +33,11 @@ async fn without_its_database_a_node_says_so_and_goes_on_when_it_is_back() {
     renamed.assert_error(503, UNAVAILABLE, None);
     let bound = Http::get(&server, "/api/v1/email/check-binding?email=a@x.co").send().await;
     bound.assert_error(503, UNAVAILABLE, None);
-    // Who was seen a moment ago comes back, who was not has to wait.
+    // A recently seen player can reconnect. Others have to wait.
     Dial::player(&server, &known).open().await.settle().await;
-    let Err(refused) = Dial::player(&server, &unknown).try_open().await else { panic!("let in") };
+    let Err(refused) = Dial::player(&server, &unknown).try_open().await else { panic!("the connection was accepted") };
     assert_eq!(refused, "AUTHENTICATION_ERROR");
-    // And whoever plays, plays.
+    // Battles in progress continue.
     duel.play(7, -1, false).await;
 
     postgres.start_again().await;
@@ -71,7 +71,7 @@ async fn a_new_cluster_waits_for_its_database() {
     postgres.kill();
     let mut server = database.used_by(Options::default()).launch();
     let waits = || async { server.says("waiting for the database") };
-    eventually("a line that it waits", waits, |waits| *waits).await;
+    eventually("the log line about waiting", waits, |waits| *waits).await;
     postgres.start_again().await;
     server.until_ready().await;
     guest(&server).await;
@@ -90,9 +90,9 @@ async fn a_node_that_dies_between_the_code_and_the_address_has_used_neither() {
     let between = "select count(*) from pg_stat_activity \
         where datname = current_database() and state = 'idle in transaction'";
     let reached = || async { database.sql(between) };
-    eventually("the moment between", reached, |count| count == "1").await;
+    eventually("the transaction to reach the failpoint", reached, |count| count == "1").await;
     server.kill9();
-    assert!(binding.await.expect("it does not panic").is_err(), "nobody answers");
+    assert!(binding.await.expect("the request task does not panic").is_err(), "the request gets no response");
     let used = "select count(*) from email_verification_codes where used_at is not null";
     assert_eq!(database.sql(used), "0");
     assert_eq!(database.sql("select count(*) from players where is_registered"), "0");
