@@ -1,7 +1,6 @@
-//! Disks that fail, are full or slow under real nodes. What was acknowledged is there on the next disk.
+//! Failing, full and slow disks under real nodes. Acknowledged writes must survive.
 //!
-//! A failing disk forgets what it did not sync, too: an acknowledgement of something that is not durable
-//! would be found out.
+//! A failing disk also loses its unsynced data, so acknowledging a write that is not durable would fail these tests.
 
 use std::collections::BTreeSet;
 
@@ -11,25 +10,25 @@ use crate::harness::guests::{Callers, missing};
 use crate::harness::process::Options;
 use crate::harness::{Http, Server, eventually};
 
-/// Callers of each node.
+/// Number of concurrent clients per node.
 const CALLERS: usize = 6;
 
-/// The database panics on a disk that does not sync, when its last handle is dropped. The node is about to end, and
-/// each test looks at how it does.
+/// Expected panics. The records database panics when its last handle is dropped on a disk that fails to sync. The node
+/// is exiting at that point, and each test checks how it exits.
 const BROKEN: &[&str] = &["/sled-", "the log writer panicked"];
 
 fn faulty(options: Options) -> Options {
     options.on_faulty_disk().on_mortal_disk().may_panic(BROKEN)
 }
 
-/// Waits for the end that a broken disk causes.
+/// Waits for the node to exit because of a disk error, and checks its error message.
 async fn ends(node: &mut Server, why: &str) {
     let log = node.log();
     let status = node.died().await;
     assert_eq!(status.code(), Some(1), "{}", log.tail());
     let said = log.find(|line| line.contains("the server failed") && line.contains(why));
-    let said = said.unwrap_or_else(|| panic!("it does not say why\n{}", log.tail()));
-    assert!(said.contains("start it again"), "it does not say what to do: {said}");
+    let said = said.unwrap_or_else(|| panic!("the node did not log the cause\n{}", log.tail()));
+    assert!(said.contains("start it again"), "the node logged no advice: {said}");
 }
 
 async fn a_lone_node_ends(disk: Disk, why: &str) {
@@ -93,7 +92,7 @@ async fn a_leader_whose_disk_is_full_ends_and_the_others_go_on() {
     a_node_of_three_ends(Disk::Full, "No space left on device", true).await;
 }
 
-/// The terms and leaders that all nodes know.
+/// Returns the distinct pairs of term and leader that the nodes report.
 async fn reigns(trio: &Trio) -> BTreeSet<(u64, Option<u64>)> {
     let mut reigns = BTreeSet::new();
     for node in &trio.nodes {
@@ -109,7 +108,7 @@ async fn a_slow_disk_costs_no_election(leads: bool) {
     let leader = trio.leader(0).await;
     let victim = if leads { leader } else { (leader + 1) % 3 };
     let known = || reigns(&trio);
-    let before = eventually("one leader for all", known, |reigns| reigns.len() == 1).await;
+    let before = eventually("all nodes to agree on the leader", known, |reigns| reigns.len() == 1).await;
     trio.nodes[victim].disk().becomes(Disk::Slow(200));
     let callers = Callers::on(&trio.nodes, CALLERS);
     callers.more(120).await;

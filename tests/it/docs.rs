@@ -1,5 +1,5 @@
-//! The document of the Socket.IO events, held against what is really said: whole battles by their schemas, in which
-//! every key must have been described.
+//! Checks the AsyncAPI document against real Socket.IO traffic. Whole battles are validated against its schemas, and
+//! every key must be documented.
 
 use std::collections::BTreeSet;
 
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::harness::socket::events;
 use crate::harness::{Client, Dial, Duel, Fighter, Http, Server, guest};
 
-/// The document of the events.
+/// The AsyncAPI document.
 struct Events(Value);
 
 impl Events {
@@ -31,7 +31,7 @@ impl Events {
         let payload = &self.0["channels"][channel]["messages"][name]["payload"];
         assert!(payload.is_object(), "{name} has no payload: {value}");
         let schema = json!({"components": self.0["components"], "allOf": [payload]});
-        let validator = Validator::new(&schema).expect("a schema");
+        let validator = Validator::new(&schema).expect("a valid schema");
         let errors: Vec<_> = validator.iter_errors(value).map(|error| error.to_string()).collect();
         assert!(errors.is_empty(), "{channel} {name}: {errors:#?}\n{value:#}");
     }
@@ -50,7 +50,7 @@ impl Events {
     }
 }
 
-/// Lets objects have no other keys than those described.
+/// Forbids undocumented keys in all object schemas.
 pub(crate) fn close(value: &mut Value) {
     match value {
         Value::Object(object) => {
@@ -110,7 +110,7 @@ async fn all_that_is_said_in_a_battle_is_described() {
     let ended = json!({"animationId": started["data"], "actualDuration": 1});
     document.takes("endAnimation", &ended);
     duel.a.client.emit("endAnimation", &[ended]).await;
-    // One of them goes away for a while.
+    // One player disconnects and reconnects.
     let Duel { a, b: Fighter { id, session, team, client }, room } = duel;
     client.cut();
     a.client.event("opponentDisconnected").await;
@@ -140,7 +140,7 @@ async fn all_that_is_said_in_a_battle_is_described() {
     }
     let mut described = document.names("send");
     described.remove("connect_error");
-    // It needs another pack: `tests/js/rules/teams.test.mjs` hears it.
+    // This event needs a different pack. `tests/js/rules/teams.test.mjs` covers it.
     described.remove("matchmakingError");
     assert_eq!(heard.iter().map(String::as_str).collect::<BTreeSet<_>>(), described);
 }

@@ -1,7 +1,7 @@
-//! E-mail as players use it (contract 1.7 and 9): codes come by mail through a real relay, and what they
-//! prove holds on every node.
+//! Email flows (contract 1.7 and 9). Codes are delivered through a real SMTP relay, and their effects apply on every
+//! node.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "a panic is an acceptable way for a test to fail")]
 
 use hyper::StatusCode;
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ const UNBIND: &str = "/api/v1/email/unbind";
 const CODE_BAD: &str = "验证码无效或已过期";
 const TAKEN: &str = "该邮箱已被其他玩家绑定";
 
-/// Sends it again while the answer is that nobody can say now.
+/// Posts a request, retrying while the response is 503.
 async fn post(server: &Server, path: &str, body: &Value) -> Answer {
     post_with(server, path, body, None).await
 }
@@ -34,7 +34,7 @@ async fn post_with(server: &Server, path: &str, body: &Value, token: Option<&str
         }
         request.send()
     };
-    eventually("an answer", ask, |answer| answer.status != StatusCode::SERVICE_UNAVAILABLE).await
+    eventually("a response", ask, |answer| answer.status != StatusCode::SERVICE_UNAVAILABLE).await
 }
 
 #[track_caller]
@@ -51,12 +51,13 @@ fn with_code(email: &str, code: &str, player: &str) -> Value {
     json!({"email": email, "code": code, "playerId": player})
 }
 
-/// Another code than this one.
+/// Returns a different code.
 fn wrong(code: &str) -> &'static str {
     if code == "111111" { "222222" } else { "111111" }
 }
 
-/// Asks for a code, reads it in the mailbox and binds the address; gives what the server answered.
+/// Registers a new guest: requests a code, reads it from the mailbox and binds the email address. Returns the player id
+/// and the bind response.
 pub(crate) async fn registered(server: &Server, relay: &Relay, email: &str) -> (String, Value) {
     let id = guest(server).await;
     let sent = post(server, SEND, &to_bind(email, &id)).await;
@@ -101,11 +102,11 @@ async fn a_code_arrives_in_a_mail_that_every_reader_can_read(kept: Kept) {
         let text = mail["parts"][part].as_str().unwrap();
         assert!(text.contains("绑定邮箱") && text.contains("游客-"), "{text}");
     }
-    // Neither is anybody's business who reads the log. (The moment of a line may look like a code.)
+    // Neither the email address nor the code may appear in the logs. A timestamp may happen to look like the code.
     let moment = format!("{code}Z");
     for secret in ["ann@game.example", &code] {
         let told = server.log().find(|line| line.replace(&moment, "").contains(secret));
-        assert_eq!(told, None, "the log has {secret}");
+        assert_eq!(told, None, "the logs contain {secret}");
     }
 }
 
@@ -114,7 +115,7 @@ async fn without_a_relay_the_mail_is_written_to_the_log(kept: Kept) {
     let id = guest(&server).await;
     post(&server, SEND, &to_bind("ann@game.example", &id)).await;
     let written = || async { server.says("您正在进行绑定邮箱操作") };
-    eventually("the mail in the log", written, |written| *written).await;
+    eventually("the email in the logs", written, |written| *written).await;
     server.tells("ann@game.example").await;
 }
 
@@ -137,7 +138,7 @@ async fn a_relay_that_refuses_hangs_or_closes_is_a_failure_and_the_code_counts(k
     };
     let options =
         [refusing.used_by(Options::default()), by_port(silent_port), by_port(closing_port)];
-    // In a database all three have the same codes.
+    // With a database, the three servers share their codes, so each needs its own email address.
     let emails = ["ann@game.example", "bob@game.example", "cat@game.example"];
     for (options, email) in options.into_iter().zip(emails) {
         let server = kept.by(options).start().await;
@@ -148,7 +149,7 @@ async fn a_relay_that_refuses_hangs_or_closes_is_a_failure_and_the_code_counts(k
         refused(&again, 429, "发送过于频繁，请稍后再试");
         assert_eq!(again.json()["rateLimitSeconds"], 60);
         server.tells("a verification code could not be mailed").await;
-        assert!(!server.says(email), "not even what the relay said of it");
+        assert!(!server.says(email), "the relay's reply must not be logged, because it quotes the address");
     }
     drop(silent);
     closes.abort();
@@ -163,11 +164,11 @@ async fn a_guest_registers_and_is_known_by_token_from_then_on_on_every_node(kept
     assert_eq!((&player["id"], &player["email"]), (&json!(id), &json!("ann@game.example")));
     assert_eq!((&player["is_registered"], &player["email_verified"]), (&json!(true), &json!(true)));
 
-    // Without the token nothing goes any more, with it everything, also elsewhere.
+    // From now on the token is required and sufficient, also on other nodes.
     let rename = |name: &str| json!({"playerId": id, "name": name});
     let path = "/api/v1/auth/update-player-name";
     let unnamed = || Http::put(two, path).json(&rename("Eve")).send();
-    let answer = eventually("the other node to know", unnamed, |it| it.status == 401).await;
+    let answer = eventually("the other node to apply the registration", unnamed, |it| it.status == 401).await;
     answer.assert_error(401, "TOKEN_REQUIRED_FOR_REGISTERED_USER", None);
     let token = access(&bound);
     let named = || {
@@ -175,18 +176,18 @@ async fn a_guest_registers_and_is_known_by_token_from_then_on_on_every_node(kept
         Http::put(two, path).header("authorization", &bearer).json(&rename("Ann")).send()
     };
     eventually("a new name", named, |it| it.status == 200).await;
-    let Err(text) = Dial::player(three, &id).try_open().await else { panic!("let in") };
+    let Err(text) = Dial::player(three, &id).try_open().await else { panic!("connected without a token") };
     assert_eq!(text, "TOKEN_REQUIRED_FOR_REGISTERED_USER");
     Dial::player(three, &id).token(token).open().await.settle().await;
 
-    // On another device, through another node.
+    // Recover the account on another device, through another node.
     let recover = json!({"email": "ann@game.example", "purpose": "recover"});
     assert_eq!(post(two, SEND, &recover).await.status, StatusCode::OK);
     let recovering = || async {
         let mail = relay.mail_to("ann@game.example").await;
         mail["subject"].as_str().unwrap_or_default().to_owned()
     };
-    eventually("the mail to recover", recovering, |it| it.starts_with("恢复玩家ID")).await;
+    eventually("the recovery email", recovering, |it| it.starts_with("恢复玩家ID")).await;
     let code = relay.code_to("ann@game.example").await;
     let body = json!({"email": "ann@game.example", "code": code});
     let recovered = post(three, RECOVER, &body).await;
@@ -197,11 +198,11 @@ async fn a_guest_registers_and_is_known_by_token_from_then_on_on_every_node(kept
     Dial::player(one, &id).token(access(&recovered)).open().await.settle().await;
     refused(&post(one, RECOVER, &body).await, 400, CODE_BAD);
 
-    // And a guest again.
+    // Unbinding makes the player a guest again.
     let unbound = post_with(two, UNBIND, &json!({"playerId": id}), Some(access(&recovered))).await;
     assert_eq!(unbound.json(), json!({"success": true, "message": "邮箱解绑成功"}));
     let open = || async { Dial::player(three, &id).try_open().await.is_ok() };
-    eventually("entry without a token", open, |open| *open).await;
+    eventually("a connection without a token", open, |open| *open).await;
     let path = "/api/v1/email/check-binding?email=ann@game.example";
     assert_eq!(Http::get(three, path).send().await.json(), json!({"bound": false}));
 }
@@ -220,7 +221,7 @@ async fn limits_hold_over_three_nodes_and_outlive_the_death_of_all(kept: Kept) {
         assert_eq!(sent.status, StatusCode::OK, "{sent:?}");
     }
     let too_often = "发送过于频繁，请稍后再试";
-    // Too soon after the last one, which another node sent; and one more than a client may ask for.
+    // The first is too soon after a code that another node sent. The second exceeds the limit per IP address.
     for (node, email) in [(1, "a@x.example"), (2, "d@x.example")] {
         refused(&post(&trio.nodes[node], SEND, &to_bind(email, &id)).await, 429, too_often);
     }
@@ -234,7 +235,7 @@ async fn limits_hold_over_three_nodes_and_outlive_the_death_of_all(kept: Kept) {
     trio.nodes.iter_mut().for_each(Server::kill9);
     trio.restart_dead().await;
     refused(&post(&trio.nodes[0], SEND, &to_bind("d@x.example", &id)).await, 429, too_often);
-    // Tries count over the death, too: three more void the code.
+    // Failed attempts survive the restart too, so three more invalidate the code.
     let bind = |code: &str| with_code("b@x.example", code, &id);
     for node in [2, 1, 0] {
         let answer = post(&trio.nodes[node], BIND, &bind(wrong(&code))).await;
@@ -243,7 +244,7 @@ async fn limits_hold_over_three_nodes_and_outlive_the_death_of_all(kept: Kept) {
     refused(&post(&trio.nodes[1], BIND, &bind(&code)).await, 400, CODE_BAD);
     let code = relay.code_to("c@x.example").await;
     let bound = post(&trio.nodes[2], BIND, &with_code("c@x.example", &code, &id)).await;
-    assert_eq!(bound.status, StatusCode::OK, "a code outlives it as well: {bound:?}");
+    assert_eq!(bound.status, StatusCode::OK, "a code also survives the restart: {bound:?}");
 }
 
 async fn of_two_players_with_one_code_at_two_nodes_one_gets_the_address(kept: Kept) {
@@ -264,18 +265,18 @@ async fn of_two_players_with_one_code_at_two_nodes_one_gets_the_address(kept: Ke
         let both = [both.0, both.1];
         let won: Vec<usize> = (0..2).filter(|at| both[*at].status == StatusCode::OK).collect();
         let &[winner] = &won[..] else { panic!("round {round}: {both:?}") };
-        // Whichever is found first.
+        // The error depends on which check fails first.
         let lost = &both[1 - winner];
         let why = lost.json()["message"].clone();
         assert!(lost.status == 400 && (why == CODE_BAD || why == TAKEN), "{lost:?}");
         let path = format!("/api/v1/email/check-binding?email={email}");
         let owner = Http::get(&trio.nodes[2], &path).send().await.json();
         assert_eq!(owner["playerId"], json!(by[winner].1));
-        // Who lost can't ask for it any more.
+        // The loser can no longer request a code for this email address.
         let loser = to_bind(&email, &by[1 - winner].1);
         refused(&post(&trio.nodes[2], SEND, &loser).await, 400, TAKEN);
     }
-    // Neither of these two has ever used a code.
+    // These two never used a code, so they are still guests.
     for id in [ann, bob] {
         Dial::player(&trio.nodes[2], &id).open().await.settle().await;
     }

@@ -1,15 +1,15 @@
-//! Clients that send too much or what no client sends: they may be cut off, but the node lives,
-//! answers others, and its memory stays bounded.
+//! Clients that send too much, or malformed data. They may be disconnected, but the node must stay up, keep serving
+//! others, and use bounded memory.
 
 use std::time::Duration;
 
 use crate::harness::polling::Polling;
 use crate::harness::{DEADLINE, Duel, Http, Raw, Server, connected_guest, eventually, guest};
 
-/// What a flood may cost for good, over what a quiet node needs.
+/// Maximum lasting memory growth after a flood, compared with an idle node.
 const GROWTH_KIB_MAX: u64 = 96 * 1024;
 
-/// The node answers by HTTP and websocket, and did not grow beyond the bound.
+/// Asserts that the node serves HTTP and WebSocket requests, and that its memory is within the limit.
 async fn assert_well(server: &Server, before_kib: u64) {
     let (_, client) = connected_guest(server).await;
     client.settle().await;
@@ -75,7 +75,7 @@ async fn deeply_nested_json_is_refused_or_cut_off() {
     assert_well(&server, before).await;
 }
 
-/// Packets that announce attachments. The server takes none.
+/// Packets that announce binary attachments, which the server does not accept.
 const ANNOUNCED: [&str; 3] = [
     r#"451-["joinMatchmaking",{"_placeholder":true,"num":0}]"#,
     r#"45999999999-["joinMatchmaking",{"_placeholder":true,"num":0}]"#,
@@ -89,7 +89,7 @@ async fn binary_attachments_cut_a_websocket_off() {
     for packet in ANNOUNCED {
         let mut raw = Raw::connect(&server, &guest(&server).await).await;
         raw.send(packet).await;
-        assert!(raw.is_cut_within(DEADLINE).await, "the announcement alone: {packet}");
+        assert!(raw.is_cut_within(DEADLINE).await, "without the attachment: {packet}");
 
         let polling = Polling::connect(&server, &player_query(&server).await).await;
         let mut upgraded = Raw::upgrade(&server, &polling.session).await;
@@ -101,11 +101,11 @@ async fn binary_attachments_cut_a_websocket_off() {
         for _ in 0..20 {
             raw.send_binary(vec![7; 500_000]).await;
         }
-        assert!(raw.is_cut_within(DEADLINE).await, "with what it announced: {packet}");
+        assert!(raw.is_cut_within(DEADLINE).await, "with attachments: {packet}");
     }
     let mut raw = Raw::connect(&server, &guest(&server).await).await;
     raw.send_binary(vec![1; 100]).await;
-    assert!(raw.is_cut_within(DEADLINE).await, "bytes that nobody announced");
+    assert!(raw.is_cut_within(DEADLINE).await, "an unannounced binary frame");
     assert_cut_for_what_they_sent(&server).await;
     assert_well(&server, before).await;
 }
@@ -120,11 +120,11 @@ async fn binary_attachments_cut_a_polling_session_off() {
         let sent: Vec<&str> =
             packets.iter().map(|packet| &packet[..packet.len().min(80)]).collect();
         let polling = Polling::connect(&server, &player_query(&server).await).await;
-        // One poll waits while they come, as a client's does.
+        // Keep a poll pending while posting, as a real client does.
         tokio::join!(polling.poll(), polling.post(&packets));
         let poll = || polling.poll();
-        eventually(&format!("end after {sent:?}"), poll, Option::is_none).await;
-        assert!(!polling.post(&["3"]).await, "nor can anything be sent after {sent:?}");
+        eventually(&format!("the session to end after {sent:?}"), poll, Option::is_none).await;
+        assert!(!polling.post(&["3"]).await, "posting must also fail after {sent:?}");
     }
     assert_cut_for_what_they_sent(&server).await;
     assert_well(&server, before).await;
@@ -134,13 +134,13 @@ async fn player_query(server: &Server) -> String {
     format!("playerId={}&", guest(server).await)
 }
 
-/// Their sessions are over, and none of them was cut because it answered no heartbeat.
+/// Asserts that all sessions have ended, and none because of a heartbeat timeout.
 async fn assert_cut_for_what_they_sent(server: &Server) {
     let online = || async {
         let status = Http::get(server, "/cluster/status").send().await.json();
         status["stats"]["players"]["connected"].clone()
     };
-    eventually("their goodbyes", online, |connected| *connected == 0).await;
+    eventually("all sessions to close", online, |connected| *connected == 0).await;
     assert!(!server.says("does not answer the heartbeat"), "{}", server.log().tail());
 }
 
@@ -209,7 +209,7 @@ async fn a_thousand_events_a_second_are_cut_off_while_others_play_on() {
     let mut flooder = Raw::connect(&server, &guest(&server).await).await;
     let began = tokio::time::Instant::now();
     let mut sent = 0;
-    // Pauses make a thousand a second of it; the server needs a few seconds to call it a flood.
+    // The sleeps limit the rate to 1,000 events per second. The server takes a few seconds to detect the flood.
     while began.elapsed() < Duration::from_secs(15)
         && flooder.send(r#"420["getServerState"]"#).await
     {
@@ -222,7 +222,7 @@ async fn a_thousand_events_a_second_are_cut_off_while_others_play_on() {
         flooder.is_cut_within(Duration::from_secs(5)).await,
         "{sent} events and still connected"
     );
-    assert!(sent > 60, "a burst of 60 is allowed, cut after {sent}");
+    assert!(sent > 60, "a burst of 60 is allowed, but the client was disconnected after {sent}");
     duel.attack_once(-1).await;
     assert_well(&server, before).await;
 }
@@ -233,13 +233,13 @@ async fn a_spectator_has_one_question_under_way_so_his_answers_keep_their_order(
     let duel = Duel::started(&server).await;
     let mut raw = Raw::connect(&server, &guest(&server).await).await;
     raw.send(&format!(r#"420["joinSpectateBattle",{{"battleRoomId":"{}"}}]"#, duel.room)).await;
-    let watches = raw.text_where("his seat", |text| text.starts_with("430[")).await;
+    let watches = raw.text_where("the join ack", |text| text.starts_with("430[")).await;
     assert!(watches.contains("SUCCESS"), "{watches}");
     for (number, event) in (1..=30).zip(["getState", "getServerState"].iter().cycle()) {
         raw.send(&format!(r#"42{number}["{event}"]"#)).await;
     }
     for number in 1..=30 {
-        let answer = raw.text_where("an answer", |text| text.starts_with("43")).await;
+        let answer = raw.text_where("an ack", |text| text.starts_with("43")).await;
         assert!(answer.starts_with(&format!("43{number}[")), "{number}: {answer:.80}");
     }
 }

@@ -1,5 +1,5 @@
-//! Data folders that are damaged or somebody else's: a node refuses them and says what to do, or makes
-//! good what the log has.
+//! Corrupted or foreign data directories. A node either refuses to start and logs advice, or rebuilds its state from
+//! the Raft log.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
@@ -11,7 +11,7 @@ use crate::harness::{Duel, Server, eventually, guest};
 
 const DAMAGED: &str = "do not start it again on this folder";
 
-/// Starts a dead node, which must end with one line that says all this, twice.
+/// Starts a stopped node twice, and asserts each time that it exits with one log line that contains both texts.
 async fn refuses(node: &mut Server, says: [&str; 2]) {
     for _ in 0..2 {
         node.start_again();
@@ -19,13 +19,13 @@ async fn refuses(node: &mut Server, says: [&str; 2]) {
         let status = node.died().await;
         assert_eq!(status.code(), Some(1), "{}", log.tail());
         let line = log.find(|line| line.contains("the server failed"));
-        let line = line.unwrap_or_else(|| panic!("it says nothing\n{}", log.tail()));
+        let line = line.unwrap_or_else(|| panic!("the node logged no failure\n{}", log.tail()));
         assert!(says.iter().all(|text| line.contains(text)), "{line}");
-        assert_eq!(log.find(|line| line.contains("READY")), None, "it never serves");
+        assert_eq!(log.find(|line| line.contains("READY")), None, "the node must never become ready");
     }
 }
 
-/// A lone node with guests, snapshots and a purged log; dead.
+/// Returns a killed single node that has guests, snapshots and a purged Raft log.
 async fn used() -> Server {
     let options = Options::default().env("RAFT_SNAPSHOT_ENTRIES", "100");
     let node = [options.env("RAFT_KEEP_ENTRIES", "100").start().await];
@@ -39,9 +39,9 @@ async fn used() -> Server {
     node
 }
 
-/// Its position and its file.
+/// Returns the index and path of the newest snapshot.
 fn newest_snapshot(folder: &Path) -> (u64, PathBuf) {
-    let items = fs::read_dir(folder.join("snapshots")).expect("it is there");
+    let items = fs::read_dir(folder.join("snapshots")).expect("the directory exists");
     let snapshots = items.flatten().filter_map(|item| {
         let name = item.file_name().into_string().ok()?;
         let (position, _) = name.strip_suffix(".snap")?.split_once('-')?;
@@ -50,26 +50,26 @@ fn newest_snapshot(folder: &Path) -> (u64, PathBuf) {
     snapshots.max().unwrap_or_default()
 }
 
-/// The newest file of its log.
+/// Returns the newest WAL segment.
 fn log_of(folder: &Path) -> PathBuf {
-    let items = fs::read_dir(folder.join("wal")).expect("it is there").flatten();
+    let items = fs::read_dir(folder.join("wal")).expect("the directory exists").flatten();
     let files = items.map(|item| item.path()).filter(|path| path.extension().is_some());
     let number = |path: &PathBuf| path.file_stem()?.to_str()?.parse::<u32>().ok();
-    files.max_by_key(number).expect("it has a file")
+    files.max_by_key(number).expect("the WAL has a segment")
 }
 
 fn cut(path: &Path) {
-    let file = File::options().write(true).open(path).expect("open it");
-    // Files are longer than what is written in them.
-    let used = fs::read(path).expect("read it").iter().rposition(|byte| *byte != 0);
-    file.set_len(used.expect("something is in it") as u64 / 2).expect("cut it");
+    let file = File::options().write(true).open(path).expect("open the file");
+    // The files are longer than their written data.
+    let used = fs::read(path).expect("read the file").iter().rposition(|byte| *byte != 0);
+    file.set_len(used.expect("the file has data") as u64 / 2).expect("truncate the file");
 }
 
 fn flip(path: &Path) {
-    let mut bytes = fs::read(path).expect("read it");
+    let mut bytes = fs::read(path).expect("read the file");
     let middle = bytes.len() / 2;
     bytes[middle] ^= 1;
-    fs::write(path, bytes).expect("write it");
+    fs::write(path, bytes).expect("write the file");
 }
 
 #[tokio::test]
@@ -91,10 +91,10 @@ async fn an_older_log_in_its_place_is_refused() {
     let mut node = Server::start().await;
     node.kill9();
     let log = log_of(node.folder());
-    let old = fs::read(&log).expect("read it");
+    let old = fs::read(&log).expect("read the file");
     node.restart().await;
     node.kill9();
-    fs::write(&log, old).expect("write it");
+    fs::write(&log, old).expect("write the file");
     refuses(&mut node, ["has lost what was written last", DAMAGED]).await;
 }
 
@@ -102,15 +102,15 @@ async fn an_older_log_in_its_place_is_refused() {
 async fn a_folder_of_another_program_is_refused_and_left_alone() {
     let mut node = Server::start().await;
     node.kill9();
-    for item in fs::read_dir(node.folder()).expect("list it").flatten() {
+    for item in fs::read_dir(node.folder()).expect("list the directory").flatten() {
         let path = item.path();
         let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
-        removed.expect("remove it");
+        removed.expect("remove the entry");
     }
-    fs::write(node.folder().join("letters.txt"), "dear diary").expect("write it");
+    fs::write(node.folder().join("letters.txt"), "dear diary").expect("write the file");
     refuses(&mut node, ["holds letters.txt", "name the folder of this node, or an empty one"])
         .await;
-    assert_eq!(fs::read_dir(node.folder()).expect("list it").count(), 1);
+    assert_eq!(fs::read_dir(node.folder()).expect("list the directory").count(), 1);
 }
 
 #[tokio::test]
@@ -121,10 +121,10 @@ async fn a_folder_of_a_newer_version_or_another_node_is_refused() {
     refuses(&mut node, ["belongs to node 1, not to node 2", "or start it under its own id"]).await;
     node.change("NODE_ID", "1");
     let header = node.folder().join("header");
-    let text = fs::read_to_string(&header).expect("read it");
-    fs::write(&header, text.replace("format=2", "format=3")).expect("write it");
+    let text = fs::read_to_string(&header).expect("read the file");
+    fs::write(&header, text.replace("format=2", "format=3")).expect("write the file");
     refuses(&mut node, ["has format 3", "start the version that wrote it"]).await;
-    fs::write(&header, text).expect("write it");
+    fs::write(&header, text).expect("write the file");
     node.restart().await;
 }
 
@@ -163,9 +163,9 @@ async fn a_node_of_three_makes_damaged_records_and_snapshots_anew_from_its_log()
 
 #[tokio::test]
 async fn a_new_volume_is_an_empty_folder() {
-    let volume = tempfile::tempdir().expect("make a folder");
+    let volume = tempfile::tempdir().expect("create a directory");
     for name in ["lost+found", ".snapshot"] {
-        fs::create_dir(volume.path().join(name)).expect("make it");
+        fs::create_dir(volume.path().join(name)).expect("create the subdirectory");
     }
     let mut node = Options::default().on(volume);
     node.restart().await;
@@ -179,16 +179,16 @@ async fn what_the_database_was_writing_when_it_was_killed_costs_nothing() {
     callers.more(20).await;
     let told = callers.stop().await;
     node.kill9();
-    // Only a start that finds something writes a table of pages.
+    // The database only writes a page table on a start that finds existing data.
     node.restart().await;
     node.kill9();
     let folder = node.folder().join("records");
-    let items = fs::read_dir(&folder).expect("list it").flatten().map(|item| item.path());
+    let items = fs::read_dir(&folder).expect("list the directory").flatten().map(|item| item.path());
     let table = items.filter(|path| path.to_string_lossy().contains("/snap.")).max();
-    let table = table.expect("it has a table of pages");
-    let mut bytes = fs::read(&table).expect("read it");
+    let table = table.expect("the database has a page table");
+    let mut bytes = fs::read(&table).expect("read the file");
     bytes.truncate(bytes.len() / 2);
-    fs::write(table.with_extension("00FFFFFFFFFFFFFF.generating"), bytes).expect("write it");
+    fs::write(table.with_extension("00FFFFFFFFFFFFFF.generating"), bytes).expect("write the file");
     node.restart().await;
     assert_eq!(missing(std::slice::from_ref(&node), &told).await, Vec::<String>::new());
 }

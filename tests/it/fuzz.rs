@@ -1,7 +1,7 @@
-//! Whatever clients can send, at random, while others play: what wants an answer gets one with a
-//! stable code, and an honest battle in the same server goes on to its end.
+//! Sends random client input while other players are in a battle. Every event that expects an ack must get one with a
+//! stable code, and the battle must run to its end.
 //!
-//! The seed is printed when the test fails; `FUZZ_SEED` plays it again.
+//! The seed is printed when the test fails. Set `FUZZ_SEED` to reproduce a run.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Client, Duel, Http, Raw, Server, codec, connected_guest, guest, team};
 
-/// Events that are always answered.
+/// Events that are always acknowledged.
 const ANSWERED: &[&str] = &[
     "getServerState",
     "joinMatchmaking",
@@ -27,10 +27,10 @@ const ANSWERED: &[&str] = &[
     "getTimerConfig",
     "startAnimation",
 ];
-/// Clients that send payloads, and how many each.
+/// Number of clients that send payloads, and number of payloads per client.
 const CLIENTS: u64 = 5;
 const PAYLOADS: usize = 70;
-/// Connections that send frames.
+/// Number of connections that send raw frames.
 const WEBSOCKETS: usize = 60;
 const POLLING_SESSIONS: usize = 20;
 
@@ -40,7 +40,7 @@ async fn an_honest_battle_is_played_to_its_end_beside_clients_that_send_anything
     let seed: u64 = given.unwrap_or_else(rand::random);
     println!("FUZZ_SEED={seed}");
     let server = Server::start().await;
-    // Paired before anybody else may queue.
+    // Start the battle before any fuzzing client can queue.
     let duel = Duel::started(&server).await;
     let rng = |part: u64| StdRng::seed_from_u64(seed.wrapping_add(part));
     let spoilers = futures::future::join_all((0..CLIENTS).map(|n| payloads(&server, rng(n))));
@@ -56,7 +56,7 @@ async fn an_honest_battle_is_played_to_its_end_beside_clients_that_send_anything
     client.settle().await;
 }
 
-/// Sends payloads of every kind; each event that wants an answer must get one.
+/// Sends payloads of every kind, and checks that each event that expects an ack gets one.
 async fn payloads(server: &Server, mut rng: StdRng) {
     let (id, client) = connected_guest(server).await;
     for number in 0..PAYLOADS {
@@ -107,12 +107,12 @@ fn payload(id: &str, rng: &mut StdRng) -> Value {
     value
 }
 
-/// Something in it becomes something else, or is gone.
+/// Replaces, removes or duplicates a random part of a value.
 fn spoil(value: &mut Value, rng: &mut StdRng) {
     match value {
         Value::Object(object) if !object.is_empty() && rng.random_ratio(5, 6) => {
             let at = rng.random_range(0..object.len());
-            let key = object.keys().nth(at).expect("so many").clone();
+            let key = object.keys().nth(at).expect("the index is in range").clone();
             if rng.random_ratio(1, 6) {
                 object.remove(&key);
             } else {
@@ -154,7 +154,7 @@ fn any_json(rng: &mut StdRng, depth: u32) -> Value {
     }
 }
 
-/// Frames as a client sends them.
+/// Frames as real clients send them.
 const FRAMES: &[&str] = &[
     "40",
     "41",
@@ -170,7 +170,7 @@ const FRAMES: &[&str] = &[
     r#"42["submitPlayerSelection",{"type":"surrender"}]"#,
 ];
 
-/// A frame or packet with some characters lost, doubled, or put in.
+/// Mutates a frame or packet by deleting, duplicating or inserting characters.
 fn slipped(text: &str, rng: &mut StdRng) -> String {
     let mut chars: Vec<char> = text.chars().collect();
     for _ in 0..rng.random_range(0..4) {
@@ -192,7 +192,7 @@ fn slipped(text: &str, rng: &mut StdRng) -> String {
     chars.into_iter().collect()
 }
 
-/// Sends frames; whatever comes back is a frame of the contract, and a cut connection is just that.
+/// Sends mutated frames, and checks that every frame received is valid under the contract. Disconnects are allowed.
 async fn frames(server: &Server, mut rng: StdRng) {
     let id = guest(server).await;
     for _ in 0..WEBSOCKETS {
@@ -215,13 +215,13 @@ async fn frames(server: &Server, mut rng: StdRng) {
         }
         for text in raw.drain().await {
             if let Err(why) = codec::decode(&text) {
-                panic!("the server sends what no client understands: {why}");
+                panic!("the server sent an invalid frame: {why}");
             }
         }
     }
 }
 
-/// Posts packets by polling and asks for odd things; no answer is the server's own fault.
+/// Posts mutated packets and malformed queries over polling, and checks that none causes a 5xx.
 async fn polling(server: &Server, mut rng: StdRng) {
     let id = guest(server).await;
     for _ in 0..POLLING_SESSIONS {
@@ -229,7 +229,7 @@ async fn polling(server: &Server, mut rng: StdRng) {
         let opened = Http::get(server, &base).send().await;
         let text = String::from_utf8_lossy(&opened.body).into_owned();
         let Ok(codec::Frame::Open(open)) = codec::decode(&text) else {
-            panic!("a polling session opens with: {text}")
+            panic!("expected an open packet, got: {text}")
         };
         let path = format!("{base}&sid={}", open["sid"].as_str().expect("a session has an id"));
         post(server, &path, "40".to_owned()).await;
@@ -256,7 +256,7 @@ async fn post(server: &Server, path: &str, body: String) {
     assert_sane(post.body(body).exchange()).await;
 }
 
-/// Answered, but not with a failure of the server; or cut; or left waiting, as a poll may be.
+/// Asserts that the response is not a 5xx. A closed connection or a pending poll is also acceptable.
 async fn assert_sane(
     exchange: impl Future<
         Output = Result<crate::harness::Answer, Box<dyn std::error::Error + Send + Sync>>,

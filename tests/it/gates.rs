@@ -1,4 +1,5 @@
-//! Who asks for too much is warned, then refused, then cut: as a socket, a player or an address, and of single events.
+//! Rate limits per socket, player, IP address and event. A client that exceeds one is first warned, then rejected, then
+//! disconnected.
 
 use serde_json::json;
 
@@ -34,8 +35,8 @@ async fn a_socket_is_warned_then_refused_then_cut_at_each_of_its_limits() {
         assert_eq!(client.event("rateLimitWarning").await.arg(), &warning);
         server.tells("a client is near a limit").await;
         let details = async || client.ask(ASK, &[]).await["details"].clone();
-        eventually("a refusal", details, |details| details == "RATE_LIMIT_EXCEEDED").await;
-        eventually("the cut", ask, Option::is_none).await;
+        eventually("a rejection", details, |details| details == "RATE_LIMIT_EXCEEDED").await;
+        eventually("the disconnect", ask, Option::is_none).await;
     }
 }
 
@@ -49,9 +50,9 @@ async fn requests_are_warned_then_refused_then_cut() {
         let ask = || Http::get(&server, &path).send();
         let warned = eventually("a warning", ask, |it| it.header("rate-limit-warning") == limit);
         assert_eq!(warned.await.status, 200);
-        let refused = eventually("a refusal", ask, |it| it.status == 429).await;
+        let refused = eventually("a rejection", ask, |it| it.status == 429).await;
         assert_eq!(refused.header("connection"), "");
-        eventually("the cut", ask, |it| it.header("connection") == "close").await;
+        eventually("the disconnect", ask, |it| it.header("connection") == "close").await;
     }
 }
 
@@ -59,7 +60,7 @@ async fn requests_are_warned_then_refused_then_cut() {
 async fn the_limit_of_one_event_leaves_other_events_and_other_players_alone() {
     let server = Server::with("EVENT_LIMITS", "getServerState=1").start().await;
     let ((_, ann), (_, bob)) = (connected_guest(&server).await, connected_guest(&server).await);
-    eventually("a refusal", || ann.ask(ASK, &[]), |ack| ack["status"] == "ERROR").await;
+    eventually("a rejection", || ann.ask(ASK, &[]), |ack| ack["status"] == "ERROR").await;
     ann.ok("getCurrentPrivateRoom", &[]).await;
     bob.ok(ASK, &[]).await;
 }
@@ -82,7 +83,7 @@ async fn all_sockets_of_a_player_and_his_requests_share_one_limit() {
     let blocks = async |player: &str| {
         Http::get(&server, &format!("/api/v1/players/{player}/blocks")).send().await.status
     };
-    // Six at once, and then two a second: each socket alone may send sixty.
+    // The player's limit is a burst of 6, then 2 per second. Each socket on its own could send 60.
     let mut refused = 0;
     for _ in 0..3 {
         let socket = Dial::player(&server, &ann).open().await;
@@ -90,11 +91,11 @@ async fn all_sockets_of_a_player_and_his_requests_share_one_limit() {
             refused += u32::from(socket.ask("getServerState", &[]).await["status"] == "ERROR");
         }
     }
-    assert!(refused > 0, "15 events of one player are too many");
+    assert!(refused > 0, "15 events exceed the player's limit");
     let asked = async || blocks(&ann).await;
-    eventually("a refusal by REST", asked, |status| *status == 429).await;
-    assert_eq!(blocks(&bob).await, 200, "others have their own");
-    eventually("the end of the refusals", asked, |status| *status == 200).await;
+    eventually("a REST rejection", asked, |status| *status == 429).await;
+    assert_eq!(blocks(&bob).await, 200, "other players have their own limit");
+    eventually("the limit to recover", asked, |status| *status == 200).await;
 }
 
 #[tokio::test]
@@ -106,11 +107,11 @@ async fn an_address_has_so_many_connections_and_others_have_theirs() {
     };
     let mut open = Vec::new();
     for _ in 0..5 {
-        open.push(dial(9).await.expect("there is room for five"));
+        open.push(dial(9).await.expect("five connections are allowed"));
     }
-    assert!(dial(9).await.is_err(), "a sixth");
-    open.push(dial(8).await.expect("others have room"));
+    assert!(dial(9).await.is_err(), "a sixth connection is refused");
+    open.push(dial(8).await.expect("other IP addresses have their own limit"));
     drop(open.remove(0));
     let dialled = async || dial(9).await.is_ok();
-    eventually("the place of the one who left", dialled, |is_open| *is_open).await;
+    eventually("the closed connection's slot to be released", dialled, |is_open| *is_open).await;
 }

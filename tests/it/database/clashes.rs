@@ -1,4 +1,4 @@
-//! Two who want the same at once: a constraint decides.
+//! Concurrent conflicting writes, which database constraints resolve.
 
 use hyper::StatusCode;
 use serde_json::json;
@@ -50,7 +50,7 @@ async fn an_address_that_somebody_else_took_behind_our_back_is_taken() {
     assert_eq!(answer.status, 400, "{answer:?}");
     assert_eq!(answer.json()["message"], "该邮箱已被其他玩家绑定");
     let used = "select count(*) from email_verification_codes where used_at is not null";
-    assert_eq!(database.sql(used), "0", "the code was not used up");
+    assert_eq!(database.sql(used), "0", "the code was not consumed");
 }
 
 #[tokio::test]
@@ -58,7 +58,7 @@ async fn a_guest_who_registers_at_one_node_is_no_guest_at_the_door_of_another() 
     let database = Database::fresh().await;
     let trio = Trio::start_with(|_, options| database.used_by(options)).await;
     let id = guest(&trio.nodes[0]).await;
-    // The others have seen the guest.
+    // Every node has seen the player as a guest.
     for node in &trio.nodes {
         Dial::player(node, &id).open().await.settle().await;
     }
@@ -67,9 +67,9 @@ async fn a_guest_who_registers_at_one_node_is_no_guest_at_the_door_of_another() 
     assert_eq!(bound.status, StatusCode::OK, "{bound:?}");
     let token = bound.json()["auth"]["accessToken"].as_str().expect("a token").to_owned();
     for node in &trio.nodes {
-        // The node may be an entry behind whoever answered; not half a minute.
+        // This node may lag an entry behind the one that responded, but not by half a minute.
         let refused = || async { Dial::player(node, &id).try_open().await.err() };
-        let refused = crate::harness::eventually("a refusal", refused, Option::is_some).await;
+        let refused = crate::harness::eventually("a rejection", refused, Option::is_some).await;
         assert_eq!(refused.as_deref(), Some("TOKEN_REQUIRED_FOR_REGISTERED_USER"));
         Dial::player(node, &id).token(&token).open().await.settle().await;
     }

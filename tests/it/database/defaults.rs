@@ -1,4 +1,4 @@
-//! Databases that are set up otherwise than usual.
+//! Databases with unusual settings.
 
 use futures::future::join_all;
 use hyper::StatusCode;
@@ -10,7 +10,7 @@ use crate::harness::postgres::Database;
 use crate::harness::process::Options;
 use crate::harness::{Http, guest};
 
-/// As many as a node has connections.
+/// Number of concurrent requests, equal to a node's connection pool size.
 const AT_ONCE: usize = 10;
 
 #[tokio::test]
@@ -21,7 +21,7 @@ async fn requests_for_the_same_rows_wait_for_each_other_whatever_the_default_iso
         database.sql(&format!(
             "alter database {name} set default_transaction_isolation = '{isolation}'"
         ));
-        // They make the tables at once, too.
+        // The nodes also create the tables concurrently.
         let trio = Trio::start_with(|_, options| {
             let options = database.used_by(options).env("RATE_LIMIT_EMAIL", "0");
             options.env("EMAIL_CODES_PER_IP", "0")
@@ -30,7 +30,7 @@ async fn requests_for_the_same_rows_wait_for_each_other_whatever_the_default_iso
         let server = &trio.nodes[0];
         let id = guest(server).await;
         for round in 0..5 {
-            // All of them are counted for one client's address.
+            // All requests count towards the same client IP address.
             let send = |number| {
                 let email = format!("ann{number}-{round}@game.example");
                 let body = json!({"email": email, "playerId": id, "purpose": "bind"});

@@ -1,4 +1,4 @@
-//! Another server takes the place of the database's, connections get lost, and nobody needs to restart a node.
+//! Database failovers and lost connections, from which nodes recover without a restart.
 
 use hyper::StatusCode;
 
@@ -8,14 +8,14 @@ use crate::harness::postgres::{Database, Postgres};
 use crate::harness::process::Options;
 use crate::harness::{Answer, Http, Server, eventually, guest};
 
-/// More than a node has connections.
+/// More than a node's connection pool size.
 const MANY: usize = 12;
 
 async fn create(server: &Server) -> Answer {
     Http::post(server, "/api/v1/auth/create-guest").send().await
 }
 
-/// New guests at once, so that the node needs several connections.
+/// Creates guests concurrently, so that the node opens several connections.
 async fn crowd(server: &Server) -> Vec<Answer> {
     futures::future::join_all((0..2 * MANY).map(|_| create(server))).await
 }

@@ -1,4 +1,4 @@
-//! Poolers between a node and its database, and databases that let in fewer than would like to come.
+//! Connection poolers between a node and its database, and databases with a low connection limit.
 
 use hyper::StatusCode;
 
@@ -13,18 +13,18 @@ use crate::harness::{Answer, Http, Server, eventually, guest};
 
 const CROWD: usize = 30;
 
-/// New guests at once. On a busy machine some may be asked to come again.
+/// Creates guests concurrently, retrying on 503, which can happen on a busy host.
 async fn crowd(server: &Server) -> Vec<Answer> {
     let create = || Http::post(server, "/api/v1/auth/create-guest").send();
     let created = || eventually("a guest", create, |answer| answer.status != 503);
     futures::future::join_all((0..CROWD).map(|_| created())).await
 }
 
-/// What Supabase's pooler answers while all its places are taken: elsewhere this code is a broken server's.
+/// The error that Supabase's pooler returns when it is full. From any other server, this code means an internal error.
 fn full() -> Vec<u8> {
     let fields =
         "SFATAL\0VFATAL\0CXX000\0M(EMAXCONNSESSION) max clients reached in session mode\0\0";
-    let length = u32::try_from(fields.len() + 4).expect("it is short");
+    let length = u32::try_from(fields.len() + 4).expect("the message is short");
     [b"E", &length.to_be_bytes()[..], fields.as_bytes()].concat()
 }
 
@@ -34,14 +34,14 @@ async fn a_cluster_plays_through_pgbouncer_in_both_modes() {
         let database = Database::fresh().await;
         let pooler = PgBouncer::before(&database, settings).await;
         let seen = pooler.database(&database);
-        // Three nodes that make the tables at once, and together have more connections than the pooler.
+        // Three nodes create the tables concurrently, and together have more connections than the pooler.
         let max = |options: Options| options.env("DATABASE_CONNECTIONS_MAX", "5");
         let trio = Trio::start_with(|_, options| max(seen.used_by(options))).await;
         let crowds = trio.nodes.iter().map(crowd);
         for answer in futures::future::join_all(crowds).await.into_iter().flatten() {
             assert_eq!(answer.status, StatusCode::OK, "{settings}: {answer:?}");
         }
-        // Who was asked to come again may have been made all the same.
+        // A request that got a 503 may still have created its guest.
         let created: usize = database.sql("select count(*) from players").parse().expect("a count");
         assert!(created >= CROWD * trio.nodes.len(), "{settings}: {created}");
 
@@ -49,7 +49,7 @@ async fn a_cluster_plays_through_pgbouncer_in_both_modes() {
         let code = code(&trio.nodes[1], &database, "ann@game.example", &id).await;
         let bound = post(&trio.nodes[2], BIND, &with_code("ann@game.example", &code, &id)).await;
         assert_eq!(bound.status, StatusCode::OK, "{settings}: {bound:?}");
-        // Nothing of ours is left on connections that others are given.
+        // No session state is left on pooled connections.
         assert_eq!(seen.sql("show statement_timeout"), "0", "{settings}");
         assert_eq!(seen.sql("select count(*) from pg_prepared_statements"), "0", "{settings}");
     }

@@ -1,4 +1,4 @@
-//! The table of ratings: adopted with its rows, kept up to date, and late at worst.
+//! The ratings table: existing rows are adopted, and updates may be delayed but are not lost.
 
 use serde_json::json;
 
@@ -8,7 +8,7 @@ use crate::harness::{Duel, eventually};
 use crate::ratings::{CASUAL, elo};
 use crate::reports::surrender;
 
-/// As the existing server has it, with a column of its own.
+/// The Node server's table, with an extra column.
 const TABLE: &str = "create table player_elo_ratings ( \
     player_id text not null references players (id) on delete cascade, rule_set_id text not null, \
     elo_rating integer not null default 1200, games_played integer default 0, wins integer default 0, \
@@ -17,13 +17,13 @@ const TABLE: &str = "create table player_elo_ratings ( \
     constraint one_rating primary key (player_id, rule_set_id))";
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 
-/// A player's rating and battles as the table has them.
+/// Returns a player's rating and battle counts from the table.
 fn row(database: &Database, player: &str) -> String {
     let sql = "select elo_rating, games_played, wins, highest_elo from player_elo_ratings where player_id = ";
     database.sql(&format!("{sql}'{player}'"))
 }
 
-/// Waits until the table has this of a player.
+/// Waits until a player's row has the expected values.
 async fn has(database: &Database, player: &str, expected: &str) {
     let look = || async { row(database, player) };
     eventually("the rating in the table", look, |row| row == expected).await;
@@ -47,7 +47,7 @@ async fn a_table_with_rows_is_adopted_and_its_players_count_with_those_who_play_
 
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
-    // Before and after the table knows.
+    // Check both before and after the table is updated.
     for _ in 0..2 {
         let winner = elo(&server, &format!("player/{}/{CASUAL}", duel.b.id)).await;
         assert_eq!([&winner["elo_rating"], &winner["rank"]], [&json!(1216), &json!(2)]);
@@ -66,9 +66,9 @@ async fn a_table_with_rows_is_adopted_and_its_players_count_with_those_who_play_
         has(&database, &duel.b.id, "1216|1|1|1216").await;
         has(&database, &duel.a.id, "1184|1|0|1200").await;
     }
-    assert_eq!(row(&database, ANN), "1500|40|30|1550", "as it was");
+    assert_eq!(row(&database, ANN), "1500|40|30|1550", "the existing row is unchanged");
     let function = "select count(*) from get_elo_leaderboard('casual_standard_ruleset')";
-    assert_eq!(database.sql(function), "3", "it was missing");
+    assert_eq!(database.sql(function), "3", "the missing function was created");
 }
 
 #[tokio::test]
@@ -101,7 +101,7 @@ async fn a_node_that_dies_before_the_log_knows_writes_the_same_again() {
     surrender(&duel.a, &duel.b).await;
     has(&database, &duel.b.id, "1216|1|1|1216").await;
     server.kill9();
-    // It is owed again, and whatever is newer there stays.
+    // The write is repeated after the restart, and must not overwrite a newer row.
     let newer = "update player_elo_ratings set elo_rating = 1300, highest_elo = 1300, games_played = 9, wins = 9, \
                  updated_at = now() + interval '1 hour' where player_id = ";
     database.sql(&format!("{newer}'{}'", duel.b.id));
@@ -118,7 +118,7 @@ async fn who_first_plays_here_while_the_database_is_away_keeps_what_it_knows_of_
     let database = postgres.database();
     let server = database.used_by(Options::default()).start().await;
     let duel = Duel::started(&server).await;
-    // As if the database had not answered when he queued.
+    // As if the database had been unreachable when the player queued.
     database.sql(&format!(
         "insert into player_elo_ratings (player_id, rule_set_id, elo_rating, games_played, wins, losses, highest_elo, \
          created_at, updated_at) \

@@ -1,4 +1,4 @@
-//! TLS to a database with a certificate of the operator's own making.
+//! TLS to a database whose certificate comes from a private CA.
 
 use std::process::{Command, Stdio};
 
@@ -9,7 +9,7 @@ use crate::harness::process::Options;
 
 const SETTINGS: [&str; 3] = ["ssl = on", "ssl_cert_file = 'cert.pem'", "ssl_key_file = 'key.pem'"];
 
-/// A server that speaks TLS. In its folder `ca.pem` vouches for it, and `other.pem` for nobody.
+/// Starts a server with TLS. In its directory, `ca.pem` is its CA, and `other.pem` is an unrelated one.
 async fn with_certificate() -> Postgres {
     let mut postgres = Postgres::start().await;
     postgres.kill();
@@ -30,7 +30,7 @@ async fn with_certificate() -> Postgres {
     openssl(&[&["req"][..], &ec, &other].concat());
     let asked = ["-keyout", "key.pem", "-out", "asked.pem", "-subj", "/CN=localhost"];
     openssl(&[&["req"][..], &ec[..5], &asked].concat());
-    std::fs::write(data.join("names"), "subjectAltName = DNS:localhost\n").expect("write it");
+    std::fs::write(data.join("names"), "subjectAltName = DNS:localhost\n").expect("write the file");
     openssl(&[
         "x509",
         "-req",
@@ -52,11 +52,11 @@ async fn with_certificate() -> Postgres {
         give(&data.join(name));
     }
     let conf = data.join("postgresql.conf");
-    let text = std::fs::read_to_string(&conf).expect("initdb has written it");
-    std::fs::write(&conf, format!("{text}\n{}\n", SETTINGS.join("\n"))).expect("write it");
-    // Nobody without TLS.
+    let text = std::fs::read_to_string(&conf).expect("initdb created the file");
+    std::fs::write(&conf, format!("{text}\n{}\n", SETTINGS.join("\n"))).expect("write the file");
+    // Reject connections without TLS.
     let access = "hostnossl all all all reject\nhostssl all all all scram-sha-256\n";
-    std::fs::write(data.join("pg_hba.conf"), access).expect("write it");
+    std::fs::write(data.join("pg_hba.conf"), access).expect("write the file");
     postgres.start_again().await;
     postgres
 }
@@ -69,15 +69,15 @@ async fn what_sslmode_wants_of_a_self_made_certificate_is_wanted() {
     let url = |mode: &str| format!("{by_name}?sslmode={mode}");
     let options = |url: &str| Options::default().env("DATABASE_URL", url);
 
-    let readable = tempfile::tempdir().expect("make a folder");
+    let readable = tempfile::tempdir().expect("create a directory");
     let by = |mode: &str, authority: &str| {
         let file = readable.path().join(authority);
-        let text = std::fs::read_to_string(postgres.data().join(authority)).expect("it is made");
-        // As an editor on Windows saves it.
-        std::fs::write(&file, format!("\u{feff}{}", text.replace('\n', "\r\n"))).expect("copy it");
+        let text = std::fs::read_to_string(postgres.data().join(authority)).expect("the CA file exists");
+        // Add a byte order mark and CRLF, as a Windows editor would.
+        std::fs::write(&file, format!("\u{feff}{}", text.replace('\n', "\r\n"))).expect("copy the file");
         format!("{}&sslrootcert={}", url(mode), file.display())
     };
-    // Encrypted, whoever it is; or by the certificate of the one who vouches for it, or by its own.
+    // Accepted: encryption without verification, or verification against the CA or the server's own certificate.
     let vouched = by("verify-full", "ca.pem");
     let bound = format!("{}&channel_binding=require", url("require"));
     for url in [
@@ -96,7 +96,7 @@ async fn what_sslmode_wants_of_a_self_made_certificate_is_wanted() {
         assert_eq!(database.sql(ssl), "t", "{url}");
     }
 
-    // Nobody known vouches for it; it is not who it should be; and it wants TLS.
+    // Rejected: an unknown CA, a wrong host name, or TLS disabled when the server requires it.
     let elsewhere = vouched.replace("localhost", "127.0.0.1");
     let by_others = by("require", "other.pem");
     for url in [url("verify-full"), url("verify-ca"), elsewhere, url("disable"), by_others] {
@@ -105,7 +105,7 @@ async fn what_sslmode_wants_of_a_self_made_certificate_is_wanted() {
         assert!(text.contains("can't connect to the database"), "{url}: {text}");
     }
 
-    // A server without TLS is not spoken to where TLS is wanted.
+    // A server without TLS is rejected if TLS is required.
     let plain = Postgres::start().await;
     let (code, text) = refusal(options(&format!("{}?sslmode=require", plain.database().url))).await;
     assert_eq!(code, Some(1), "{text}");
