@@ -1,5 +1,5 @@
-//! What a lost connection costs: at once, after the grace, and who may take the seat (contract 3.8,
-//! 3.10; rows 23, 24).
+//! Tests for disconnects during a battle: with and without a grace period, and which sessions may take the seat
+//! (contract 3.8, 3.10; rows 23, 24).
 
 use std::net::Ipv4Addr;
 
@@ -10,7 +10,7 @@ use crate::harness::socket::events;
 use crate::harness::{Client, Dial, Duel, Fighter, Server, eventually, team};
 
 const GRACE: &str = "DISCONNECT_GRACE_PERIOD_TTL";
-/// Another machine, as far as the server can tell.
+/// A loopback address that the server sees as a different host.
 const ELSEWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 77);
 
 async fn assert_wins_by_surrender(fighter: &Fighter, room: &str) {
@@ -21,10 +21,10 @@ async fn assert_wins_by_surrender(fighter: &Fighter, room: &str) {
     assert_eq!(messages(&fighter.client).iter().filter(|m| m.kind == "BATTLE_END").count(), 1);
 }
 
-/// Waits until the server has noticed that nobody but `others` is connected.
+/// Waits until the server has noticed a disconnect and counts only `others` players as online.
 async fn noticed(client: &Client, others: u64) {
     let online = || async { client.ok("getServerState", &[]).await["onlinePlayers"].as_u64() };
-    eventually("notice of the disconnect", online, |online| *online == Some(others)).await;
+    eventually("drop in the online count", online, |online| *online == Some(others)).await;
 }
 
 #[tokio::test]
@@ -54,7 +54,7 @@ async fn without_grace_a_disconnect_before_the_start_ends_the_battle_too() {
     assert_eq!(
         a.message("BATTLE_END").await.state["status"],
         "Ended",
-        "its delta is the complete state"
+        "the message's delta is the complete state"
     );
 }
 
@@ -91,7 +91,7 @@ async fn a_choice_of_the_opponent_during_the_absence_is_seen_after_the_return() 
     let Fighter { id, session, team, client } = duel.a;
     client.cut();
     noticed(&duel.b.client, 1).await;
-    // The absent player's clock runs on: the server chooses for him, and the turn goes by.
+    // The disconnected player's clock keeps running, so the server chooses for them and the turn ends.
     let turn_end = duel.b.message("TURN_END").await;
     let client = Dial::player(&server, &id).session(&session).open().await;
     duel.a = Fighter { id, session, team, client };
@@ -141,7 +141,7 @@ async fn a_stranger_who_knows_a_guests_id_gets_neither_seat_nor_surrender() {
         assert_eq!(intruder.ok("getAvailableSelection", &[]).await, json!([]));
         intruder.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     }
-    assert!(messages(&b.client).iter().all(|m| m.kind != "BATTLE_END"), "the battle goes on");
+    assert!(messages(&b.client).iter().all(|m| m.kind != "BATTLE_END"), "the battle continues");
     let back = Dial::player(&server, &id).session(&session).open().await;
     assert_eq!(back.resume().await["status"], "On");
 }
@@ -156,7 +156,8 @@ async fn a_tab_that_was_connected_all_along_never_touches_the_battle() {
     let Duel { a, b, .. } = duel;
     let (id, session) = (a.id.clone(), a.session.clone());
     a.client.cut();
-    // The tab keeps the player online; the seat's loss shows in nothing but what the tab may not do.
+    // The tab keeps the player online, so the online count does not show the disconnect. Only the tab's restrictions
+    // can be checked.
     assert_eq!(tab.refused("getState", &[]).await.1, "BATTLE_NOT_FOUND");
     tab.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     b.client.settle().await;
@@ -165,7 +166,8 @@ async fn a_tab_that_was_connected_all_along_never_touches_the_battle() {
     assert_eq!(back.resume().await["status"], "On");
 }
 
-/// What a returning client must hear, in this order, when it queues again instead of going on.
+/// Checks the events, and their order, that a reconnected client receives when it queues again instead of resuming its
+/// battle.
 async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: Dial) {
     let duel = Duel::started(server).await;
     let Duel { a, b, room } = duel;
@@ -175,15 +177,15 @@ async fn assert_queueing_again_ends_the_old_battle(server: &Server, returning: D
     let client = returning.of_player(&id).open().await;
     client.ok("joinMatchmaking", &[team::schema(0, &id)]).await;
     assert_wins_by_surrender(&b, &room).await;
-    // The ticket exists: the former opponent may be met again.
+    // The ticket exists, so the previous opponent can be matched again.
     b.join().await;
     let found = client.event("matchSuccess").await;
     assert_ne!(found.arg()["data"]["roomId"], json!(room));
     client.settle().await;
     let records = client.records();
     let names: Vec<&str> = events(&records).map(|event| event.name.as_str()).collect();
-    let found = names.iter().position(|name| *name == "matchSuccess").expect("just seen");
-    assert!(!names[found..].contains(&"roomClosed"), "a late roomClosed kills the next battle");
+    let found = names.iter().position(|name| *name == "matchSuccess").expect("the event was just received");
+    assert!(!names[found..].contains(&"roomClosed"), "a late roomClosed would end the next battle");
 }
 
 #[tokio::test]

@@ -1,4 +1,5 @@
-//! Connecting: what is refused and how, and what must work in the instant after (rows 6, 7).
+//! Tests for the Socket.IO handshake: how connections are refused, and what must work immediately after connecting
+//! (rows 6, 7).
 
 use std::net::Ipv4Addr;
 
@@ -63,17 +64,17 @@ async fn packets_sent_in_the_instant_after_connecting_are_answered_in_order() {
     let id = guest(&server).await;
     let mut raw = Raw::open(&server, &id).await;
     assert!(raw.send("40").await);
-    raw.text_where("CONNECT answer", |text| text.starts_with("40")).await;
+    raw.text_where("CONNECT response", |text| text.starts_with("40")).await;
     for packet in [r#"423["getServerState"]"#, r#"424["cancelMatchmaking"]"#, r#"425["getState"]"#]
     {
         assert!(raw.send(packet).await);
     }
-    let first = raw.text_where("an answer", |text| {
+    let first = raw.text_where("first ack", |text| {
         text.starts_with("433") || text.starts_with("434") || text.starts_with("435")
     });
-    assert!(first.await.starts_with("433"), "the first question is answered first");
-    raw.text_where("second answer", |text| text.starts_with("434")).await;
-    raw.text_where("third answer", |text| text.starts_with("435")).await;
+    assert!(first.await.starts_with("433"), "the first request is acked first");
+    raw.text_where("second ack", |text| text.starts_with("434")).await;
+    raw.text_where("third ack", |text| text.starts_with("435")).await;
 }
 
 #[tokio::test]
@@ -86,7 +87,7 @@ async fn the_server_state_counts_who_is_there() {
         json!({"onlinePlayers": 1, "matchmakingQueue": 0, "rooms": 0, "playersInRooms": 0})
     );
     let (_, _other) = connected_guest(&server).await;
-    // The other session is committed a moment after its connection is confirmed.
+    // The other session is committed shortly after its connection is confirmed.
     let asked = || client.ok("getServerState", &[]);
     eventually("second player", asked, |state| state["onlinePlayers"] == 2).await;
 }
@@ -125,7 +126,7 @@ async fn events_without_a_callback_and_unknown_events_are_answered_with_nothing(
         .iter()
         .filter_map(|r| if let Record::Ack { id, .. } = r { Some(*id) } else { None })
         .collect();
-    assert_eq!(acks.len(), 1, "only the last question is answered: {acks:?}");
+    assert_eq!(acks.len(), 1, "only the last request is acked: {acks:?}");
     assert!(!acks.contains(&unanswered));
 }
 
@@ -151,6 +152,6 @@ async fn clients_of_many_addresses_are_served() {
     assert_eq!(
         clients[0].ok("getServerState", &[]).await["onlinePlayers"],
         1,
-        "one player, however many sockets"
+        "a player with several sockets counts once"
     );
 }

@@ -1,5 +1,5 @@
-//! Players who fight: they pair, get ready, choose what is offered, and check on the way what a
-//! client relies on at every choice (checklist rows 15, 16, 18).
+//! Test players that get matched, get ready and play. At every choice they check the invariants that clients rely on
+//! (checklist rows 15, 16, 18).
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::socket::{Client, Dial, Event};
 use super::{Server, guest, team};
 
-/// A battle message as one viewer got it.
+/// A battle message as received by one viewer.
 #[derive(Clone, Debug)]
 pub(crate) struct Message {
     pub(crate) sequence: i64,
@@ -19,7 +19,7 @@ pub(crate) struct Message {
     pub(crate) data: Value,
     pub(crate) battle: String,
     pub(crate) raw: String,
-    /// The viewer's state after it.
+    /// The viewer's state after the message.
     pub(crate) state: Arc<Value>,
 }
 
@@ -36,7 +36,7 @@ impl Message {
         })
     }
 
-    /// Whether it asks this player to choose.
+    /// Returns whether the message prompts the given player for a choice.
     pub(crate) fn asks(&self, player: &str) -> bool {
         match self.kind.as_str() {
             "TURN_ACTION" | "FORCED_SWITCH" => self.data["player"]
@@ -48,12 +48,12 @@ impl Message {
     }
 }
 
-/// All numbered battle messages a client has got.
+/// Returns all numbered battle messages that a client has received.
 pub(crate) fn messages(client: &Client) -> Vec<Message> {
     client.events("battleEvent").iter().filter_map(Message::read).collect()
 }
 
-/// A player with a team and a connection.
+/// A test player with a team and a connection.
 pub(crate) struct Fighter {
     pub(crate) id: String,
     pub(crate) session: String,
@@ -62,7 +62,7 @@ pub(crate) struct Fighter {
 }
 
 impl Fighter {
-    /// A new guest, connected with a session id of its own.
+    /// Creates a guest and connects it with its own session id.
     pub(crate) async fn new(server: &Server, team: usize) -> Self {
         let id = guest(server).await;
         let session = format!("session-of-{}", &id[..8]);
@@ -70,43 +70,43 @@ impl Fighter {
         Self { team: team::schema(team, &id), id, session, client }
     }
 
-    /// Connects again with the same session id; what the former connection had got is dropped with it.
+    /// Reconnects with the same session id. Everything that the previous connection received is discarded.
     pub(crate) async fn reconnect(&mut self, server: &Server) {
         self.client = Dial::player(server, &self.id).session(&self.session).open().await;
     }
 
-    /// Queues and wants to hear so.
+    /// Joins the queue and asserts success.
     pub(crate) async fn join(&self) {
         let data = self.client.ok("joinMatchmaking", std::slice::from_ref(&self.team)).await;
         assert_eq!(data, json!({"status": "QUEUED"}));
     }
 
-    /// Waits for the pairing and gives the room's id.
+    /// Waits for a match and returns the room id.
     pub(crate) async fn matched(&self) -> String {
         let found = self.client.event("matchSuccess").await;
         assert_eq!(found.arg()["status"], "SUCCESS");
         found.arg()["data"]["roomId"].as_str().expect("a match has a room").to_owned()
     }
 
-    /// Waits for the first message of this type after a number.
+    /// Waits for the first message of the given type after `sequence`.
     pub(crate) async fn message_after(&self, sequence: i64, kind: &str) -> Message {
         self.wait_message(kind, |message| message.sequence > sequence && message.kind == kind).await
     }
 
-    /// Waits for the first message of this type.
+    /// Waits for the first message of the given type.
     pub(crate) async fn message(&self, kind: &str) -> Message {
         self.message_after(-1, kind).await
     }
 
-    /// Waits until a message after this one asks for a choice, and gives its number.
+    /// Waits for a prompt to this player after message `after`, and returns its sequence number.
     pub(crate) async fn wait_until_asked(&self, after: i64) -> i64 {
         let asked = self
-            .wait_message("that asks to choose", |m| m.sequence > after && m.asks(&self.id))
+            .wait_message("that prompts for a choice", |m| m.sequence > after && m.asks(&self.id))
             .await;
         asked.sequence
     }
 
-    /// Waits for the first message that is wanted.
+    /// Waits for the first message that matches the predicate.
     pub(crate) async fn wait_message(
         &self,
         what: &str,
@@ -121,56 +121,56 @@ impl Fighter {
             .await
     }
 
-    /// What may be chosen now.
+    /// Returns the available choices.
     pub(crate) async fn available(&self) -> Vec<Value> {
         let data = self.client.ok("getAvailableSelection", &[]).await;
         data.as_array().expect("the choices are a list").clone()
     }
 
-    /// The first available choice of this type.
+    /// Returns the first available choice of the given type.
     pub(crate) async fn available_of(&self, kind: &str) -> Value {
         let available = self.available().await;
         let found = available.iter().find(|choice| choice["type"] == kind);
         found.unwrap_or_else(|| panic!("no {kind} among {available:?}")).clone()
     }
 
-    /// Chooses and wants to hear that it was accepted.
+    /// Submits a choice and asserts that it is accepted.
     pub(crate) async fn submit(&self, choice: &Value) {
         let data = self.client.ok("submitPlayerSelection", std::slice::from_ref(choice)).await;
         assert_eq!(data, json!({"status": "ACTION_ACCEPTED"}));
     }
 
-    /// Uses the first skill that is on offer.
+    /// Uses the first available skill.
     pub(crate) async fn attack(&self) {
         self.submit(&self.available().await[0]).await;
     }
 
-    /// A surrender as this player sends it.
+    /// Returns this player's surrender choice.
     pub(crate) fn surrender(&self) -> Value {
         json!({"type": "surrender", "player": self.id})
     }
 
-    /// What the server says the state is.
+    /// Fetches the battle state from the server.
     pub(crate) async fn state(&self) -> Value {
         self.client.ok("getState", &[]).await
     }
 
-    /// Checks that the patched state after a message is what the server says (row 16).
+    /// Asserts that the state built from deltas equals the state that the server returns (row 16).
     pub(crate) async fn assert_in_step(&self) {
         let mut said = self.state().await;
         let sequence =
-            said["sequenceId"].as_i64().expect("a started battle's state has its number");
+            said["sequenceId"].as_i64().expect("the state of a started battle has a sequence id");
         let mut patched = Value::clone(&*self.client.state_after(sequence).await);
         for state in [&mut said, &mut patched] {
             state.as_object_mut().expect("a state is an object").remove("sequenceId");
         }
         if let Some(where_) = difference(&patched, &said, "state") {
-            panic!("patched and asked states differ after message {sequence}: {where_}");
+            panic!("patched and fetched states differ after message {sequence}: {where_}");
         }
     }
 
-    /// Chooses at random whenever asked, from the messages after `after` on, until the battle ends.
-    /// `asked` says that a choice is open already. Returns the `BATTLE_END`.
+    /// Makes a random choice at every prompt after message `after`, until the battle ends. `asked` means that a choice
+    /// is already pending. Returns the `BATTLE_END` message.
     pub(crate) async fn play(&self, seed: u64, after: i64, asked: bool) -> Message {
         let mut rng = StdRng::seed_from_u64(seed);
         let mut seen = after;
@@ -179,7 +179,7 @@ impl Fighter {
         }
         loop {
             let next = self
-                .wait_message("that asks to choose, or the end", |message| {
+                .wait_message("that prompts for a choice or ends the battle", |message| {
                     message.sequence > seen
                         && (message.kind == "BATTLE_END" || message.asks(&self.id))
                 })
@@ -193,7 +193,7 @@ impl Fighter {
         }
     }
 
-    /// Chooses at random, a skill mostly.
+    /// Makes a random choice, usually a skill.
     pub(crate) async fn choose(&self, rng: &mut StdRng) {
         let available = self.available().await;
         let of = |kind: &str| -> Vec<&Value> {
@@ -209,12 +209,12 @@ impl Fighter {
             (skills, _) => skills.choose(rng).copied(),
         };
         let choice =
-            choice.unwrap_or_else(|| panic!("asked to choose, but there is only {available:?}"));
+            choice.unwrap_or_else(|| panic!("prompted for a choice, but only {available:?} is available"));
         self.submit(choice).await;
     }
 }
 
-/// Two players in one room. A is the one who queued first.
+/// Two players in one room. `a` queued first.
 pub(crate) struct Duel {
     pub(crate) a: Fighter,
     pub(crate) b: Fighter,
@@ -222,28 +222,28 @@ pub(crate) struct Duel {
 }
 
 impl Duel {
-    /// Two guests with different teams of three, paired.
+    /// Creates and matches two guests with different teams of three.
     pub(crate) async fn paired(server: &Server) -> Self {
         Self::pair(Fighter::new(server, 0).await, Fighter::new(server, 1).await).await
     }
 
-    /// Queues and pairs these two.
+    /// Queues the two players and waits until they are matched.
     pub(crate) async fn pair(a: Fighter, b: Fighter) -> Self {
         a.join().await;
         b.join().await;
         let room = a.matched().await;
-        assert_eq!(room, b.matched().await, "both are told the same room");
+        assert_eq!(room, b.matched().await, "both players get the same room");
         Self { a, b, room }
     }
 
-    /// Two guests whose battle has begun and asks for the first choices.
+    /// Creates two guests whose battle has started and is waiting for the first choices.
     pub(crate) async fn started(server: &Server) -> Self {
         let duel = Self::paired(server).await;
         duel.ready().await;
         duel
     }
 
-    /// Both are ready; returns when both are asked for their first choice.
+    /// Sends `ready` for both players and waits until both are prompted for their first choice.
     pub(crate) async fn ready(&self) {
         self.a.client.ok("ready", &[]).await;
         self.b.client.ok("ready", &[]).await;
@@ -251,7 +251,7 @@ impl Duel {
         self.b.message("TURN_ACTION").await;
     }
 
-    /// Both attack once; returns the number of the message that asks for the next choices.
+    /// Plays one turn in which both players attack. Returns the sequence number of the next prompt.
     pub(crate) async fn attack_once(&self, after: i64) -> i64 {
         self.a.attack().await;
         self.b.attack().await;
@@ -266,26 +266,26 @@ impl Duel {
         next.sequence
     }
 
-    /// Both play to the end from here; returns both ends.
+    /// Plays the battle to its end and returns both players' `BATTLE_END` messages.
     pub(crate) async fn play(&self, seed: u64, after: i64, asked: bool) -> (Message, Message) {
         tokio::join!(self.a.play(seed, after, asked), self.b.play(seed + 1, after, asked))
     }
 }
 
-/// Where two values differ first.
+/// Describes the first difference between two JSON values.
 fn difference(left: &Value, right: &Value, path: &str) -> Option<String> {
     match (left, right) {
         (Value::Object(a), Value::Object(b)) => a.keys().chain(b.keys()).find_map(|key| {
             let path = format!("{path}.{key}");
             match (a.get(key), b.get(key)) {
                 (Some(a), Some(b)) => difference(a, b, &path),
-                (a, b) => Some(format!("{path}: {a:?} or {b:?}")),
+                (a, b) => Some(format!("{path}: {a:?} != {b:?}")),
             }
         }),
         (Value::Array(a), Value::Array(b)) if a.len() == b.len() => {
             let mut items = a.iter().zip(b).enumerate();
             items.find_map(|(index, (a, b))| difference(a, b, &format!("{path}[{index}]")))
         }
-        _ => (left != right).then(|| format!("{path}: {left} or {right}")),
+        _ => (left != right).then(|| format!("{path}: {left} != {right}")),
     }
 }

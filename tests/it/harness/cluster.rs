@@ -1,4 +1,4 @@
-//! Three servers that are one cluster.
+//! A three-node test cluster.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ fn three_ports() -> Vec<Port> {
     (0..3).map(|_| Port::take()).collect()
 }
 
-/// How the node at this place is started; `address` says where one reaches another.
+/// Returns the options for the node at index `at`. `address` gives the address at which one node reaches another.
 fn node(at: usize, ports: &[Port], address: impl Fn(usize, usize) -> String) -> Options {
     let listed: Vec<String> =
         (0..ports.len()).map(|other| format!("{}={}", other + 1, address(at, other))).collect();
@@ -28,7 +28,7 @@ fn node(at: usize, ports: &[Port], address: impl Fn(usize, usize) -> String) -> 
         .env("BIND_HOST", "127.0.0.1")
         .env("LOG_FORMAT", "pretty")
         .env("JWT_SECRET", SECRET)
-        // All clients of a test have one address.
+        // Disable rate limits, because all clients of a test share one IP address.
         .env("RATE_LIMIT_AUTH", "0")
         .env("RATE_LIMIT_EMAIL", "0")
         .env("RATE_LIMIT_ASSIGN", "0")
@@ -43,15 +43,15 @@ async fn all(starting: Vec<JoinHandle<Server>>) -> Vec<Server> {
     nodes
 }
 
-/// Three nodes of one cluster, started with `run`.
+/// A three-node cluster, started with `run`.
 pub(crate) struct Trio {
     pub(crate) nodes: Vec<Server>,
     ports: Vec<Port>,
-    /// Of nodes that joined later.
+    /// Peer ports of the nodes that joined later.
     joined: Vec<Port>,
 }
 
-/// A node that may join: how it is started, and how it is added.
+/// A node that can join: its options, and the `id=address` argument that adds it.
 pub(crate) struct Newcomer {
     pub(crate) options: Options,
     pub(crate) place: String,
@@ -62,12 +62,12 @@ impl Trio {
         Self::start_with(|_, options| options).await
     }
 
-    /// Places for three nodes that are not started: [`Self::options`] says how each would be.
+    /// Reserves ports for three nodes without starting them. [`Self::options`] returns each node's options.
     pub(crate) fn planned() -> Self {
         Self { nodes: Vec::new(), ports: three_ports(), joined: Vec::new() }
     }
 
-    /// Each node's options may be changed by its place.
+    /// Starts the cluster. `change` can adjust each node's options by index.
     pub(crate) async fn start_with(change: impl Fn(usize, Options) -> Options) -> Self {
         let ports = three_ports();
         let address = |_, to: usize| format!("127.0.0.1:{}", ports[to].number);
@@ -76,12 +76,12 @@ impl Trio {
         Self { nodes, ports, joined: Vec::new() }
     }
 
-    /// The same, with ways between the nodes that can be cut.
+    /// Like `start_with`, but connects the nodes through links that can be partitioned.
     pub(crate) async fn start_apart(change: impl Fn(usize, Options) -> Options) -> (Self, Links) {
         Self::start_far_apart(0..0, change).await
     }
 
-    /// The same, with ways that take so many milliseconds.
+    /// Like `start_apart`, with a one-way latency in the given range of milliseconds.
     pub(crate) async fn start_far_apart(
         length_ms: std::ops::Range<u64>,
         change: impl Fn(usize, Options) -> Options,
@@ -96,7 +96,7 @@ impl Trio {
         (Self { nodes, ports, joined: Vec::new() }, links)
     }
 
-    /// Starts the nodes in this order, each when the one before can be reached.
+    /// Starts the nodes in the given order, each once the previous one's peer port is reachable.
     pub(crate) async fn start_in_order(order: [usize; 3]) -> Self {
         let ports = three_ports();
         let address = |_, to: usize| format!("127.0.0.1:{}", ports[to].number);
@@ -113,12 +113,12 @@ impl Trio {
         Self { nodes, ports, joined: Vec::new() }
     }
 
-    /// How a node of this cluster is started: for one on another folder.
+    /// Returns the options of a node of this cluster, for starting it with another data directory.
     pub(crate) fn options(&self, at: usize) -> Options {
         node(at, &self.ports, |_, to| format!("127.0.0.1:{}", self.ports[to].number))
     }
 
-    /// A node that may join under this id. It lists itself and the second node only.
+    /// Prepares a node that can join with the given id. Its `PEERS` lists only itself and node 2.
     pub(crate) fn newcomer(&mut self, id: usize) -> Newcomer {
         let port = Port::take();
         let address = format!("127.0.0.1:{}", port.number);
@@ -129,37 +129,37 @@ impl Trio {
         Newcomer { options: options.env("PEER_BIND", &address), place }
     }
 
-    /// Where a node listens for its peers.
+    /// Returns a node's peer port.
     pub(crate) fn peer_port(&self, at: usize) -> u16 {
         self.ports[at].number
     }
 
-    /// The place of the leader, as a node that runs sees it.
+    /// Returns the leader's index, as seen by a running node.
     pub(crate) async fn leader(&self, seen_from: usize) -> usize {
         let status = || async {
             Http::get(&self.nodes[seen_from], "/cluster/status").send().await.json()["raft"]["leader"]
                 .as_u64()
         };
-        let leader = eventually("a leader", status, Option::is_some).await;
-        usize::try_from(leader.expect("waited for")).expect("it is small") - 1
+        let leader = eventually("leader", status, Option::is_some).await;
+        usize::try_from(leader.expect("a leader was just reported")).expect("the node id fits in usize") - 1
     }
 
-    /// The term as each node sees it: it grows with every election.
+    /// Returns each node's current Raft term, which increases with every election.
     pub(crate) async fn terms(&self) -> Vec<u64> {
         let mut terms = Vec::new();
         for node in &self.nodes {
             let status = Http::get(node, "/cluster/status").send().await.json();
-            terms.push(status["raft"]["term"].as_u64().expect("a node knows its term"));
+            terms.push(status["raft"]["term"].as_u64().expect("the status has a term"));
         }
         terms
     }
 
-    /// What a node counted lately: the numbers may be a moment old.
+    /// Returns a node's statistics, which may be slightly stale.
     pub(crate) async fn stats(&self, seen_from: usize) -> Value {
         Http::get(&self.nodes[seen_from], "/cluster/status").send().await.json()["stats"].clone()
     }
 
-    /// Starts all nodes that were killed, at once: alone they would wait for each other.
+    /// Restarts all killed nodes concurrently. One at a time, they would wait for each other.
     pub(crate) async fn restart_dead(&mut self) {
         let dead = self.nodes.iter_mut().filter(|node| !node.is_running());
         let restarting = dead.map(Server::restart);

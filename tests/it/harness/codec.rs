@@ -1,37 +1,37 @@
-//! The frames of contract 3.1, as text: Engine.IO packet type, Socket.IO packet type, ack id, JSON.
+//! Encodes and decodes the text frames of contract 3.1: Engine.IO packet type, Socket.IO packet type, ack id and JSON.
 //!
-//! Only what a client of the default namespace meets. A frame that does not fit is an error with
-//! the frame in it: the server sent something no client would understand.
+//! Only the frames that a client of the default namespace sees are supported. Any other frame is an error that includes
+//! the frame, because no client would understand it.
 
 use serde_json::{Value, json};
 
-/// What the server can say.
+/// A frame sent by the server.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Frame {
     /// Engine.IO handshake.
     Open(Value),
     /// Engine.IO ping, to be answered with [`PONG`].
     Ping,
-    /// Engine.IO pong, or a packet that asks for nothing.
+    /// Engine.IO pong or noop, which needs no reply.
     Noop,
     /// Engine.IO close.
     Close,
-    /// The namespace is joined; the payload names the socket id.
+    /// The namespace connection succeeded. The payload contains the socket id.
     Connected(Value),
-    /// The namespace is refused, with its text.
+    /// The namespace connection was refused, with the error message.
     Refused(String),
-    /// The server left the namespace.
+    /// The server disconnected the namespace.
     Disconnect,
     /// An event and its arguments.
     Event(String, Vec<Value>),
-    /// The answer to the event with this ack id.
+    /// The ack for the event with this ack id.
     Ack(u64, Vec<Value>),
 }
 
-/// Answer to [`Frame::Ping`].
+/// The reply to [`Frame::Ping`].
 pub(crate) const PONG: &str = "3";
 
-/// Reads one text frame of the server.
+/// Decodes one text frame from the server.
 pub(crate) fn decode(text: &str) -> Result<Frame, String> {
     let bad = |why: &str| format!("{why}: {text}");
     let json =
@@ -54,26 +54,26 @@ pub(crate) fn decode(text: &str) -> Result<Frame, String> {
                         let name = args.remove(0);
                         Ok(Frame::Event(name.as_str().unwrap_or_default().to_owned(), args))
                     }
-                    _ => Err(bad("an event is an array that begins with its name")),
+                    _ => Err(bad("an event must be an array that starts with its name")),
                 },
                 "3" => {
-                    let id = id.parse().map_err(|_| bad("an ack has an id"))?;
+                    let id = id.parse().map_err(|_| bad("an ack must have an id"))?;
                     match json(body)? {
                         Value::Array(args) => Ok(Frame::Ack(id, args)),
-                        _ => Err(bad("an ack is an array")),
+                        _ => Err(bad("an ack must be an array")),
                     }
                 }
                 "4" => Ok(Frame::Refused(
                     json(body)?["message"].as_str().unwrap_or_default().to_owned(),
                 )),
-                _ => Err(bad("a packet type that no server of ours sends")),
+                _ => Err(bad("unexpected Socket.IO packet type")),
             }
         }
-        _ => Err(bad("an unknown Engine.IO packet")),
+        _ => Err(bad("unknown Engine.IO packet type")),
     }
 }
 
-/// An event as a client sends it, with an ack id if an answer is wanted.
+/// Encodes a client event, with an ack id if an ack is requested.
 pub(crate) fn event(name: &str, args: &[Value], ack: Option<u64>) -> String {
     let mut all = vec![json!(name)];
     all.extend(args.iter().cloned());
@@ -81,7 +81,7 @@ pub(crate) fn event(name: &str, args: &[Value], ack: Option<u64>) -> String {
     format!("42{id}{}", Value::Array(all))
 }
 
-/// The packet that joins the default namespace.
+/// Encodes the packet that connects to the default namespace.
 pub(crate) fn connect(token: Option<&str>) -> String {
     token.map_or_else(|| "40".to_owned(), |token| format!("40{}", json!({ "token": token })))
 }
@@ -109,7 +109,7 @@ mod tests {
     #[test]
     fn frames_that_no_client_understands_are_errors() {
         for text in ["", "4", "9", "42{}", "42[1]", "43[1]", "42[", "45-"] {
-            assert!(decode(text).is_err(), "{text:?} was read");
+            assert!(decode(text).is_err(), "{text:?} was accepted");
         }
     }
 

@@ -1,5 +1,5 @@
-//! A door before a server: a TCP proxy that leads new connections where a test wants them, forgets old ones as
-//! a firewall does, and turns people away as a full pooler does.
+//! A fault-injecting TCP proxy in front of a server. It can redirect new connections, silently drop the traffic of
+//! existing ones like a firewall, and reject clients like a full connection pooler.
 
 use std::sync::Arc;
 
@@ -8,38 +8,38 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// Longest time that is read from a connection in one go.
+/// Maximum number of bytes per read.
 const PIECE: usize = 64 * 1024;
 
-/// What happens at the door.
+/// The proxy's current behaviour.
 #[derive(Default)]
 struct Rules {
     to: u16,
-    /// What new connections are told instead of being let in.
+    /// Response that new connections get instead of being forwarded.
     refusal: Option<Vec<u8>>,
-    /// Grows when all connections that are there are forgotten: what is sent on them is lost.
+    /// Incremented to blackhole all existing connections: data sent on them is dropped.
     forgotten: u32,
-    /// Grows when all are closed.
+    /// Incremented to close all existing connections.
     closed: u32,
-    /// The first of these words that somebody says goes through, and its answer is lost.
+    /// The next request that contains these bytes is forwarded, and its response is dropped.
     last_word: Option<&'static [u8]>,
     open: usize,
 }
 
-/// See the module's text. Ends with its handle.
+/// A fault-injecting TCP proxy. It stops when it is dropped.
 pub(crate) struct Door {
-    /// Where it listens.
+    /// The port that the proxy listens on.
     pub(crate) port: u16,
     rules: Arc<Mutex<Rules>>,
     _listening: JoinSet<()>,
 }
 
 impl Door {
-    /// One that leads to this port.
+    /// Starts a proxy that forwards to the given port.
     pub(crate) async fn to(port: u16) -> Self {
         let rules = Arc::new(Mutex::new(Rules { to: port, ..Rules::default() }));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-        let port = listener.local_addr().expect("it is bound").port();
+        let port = listener.local_addr().expect("the listener is bound").port();
         let (mut listening, seen) = (JoinSet::new(), rules.clone());
         listening.spawn(async move {
             let mut guests = JoinSet::new();
@@ -48,7 +48,7 @@ impl Door {
                 let rules = seen.clone();
                 guests.spawn(async move {
                     rules.lock().open += 1;
-                    // A connection that breaks is what it would be without the door.
+                    // Ignore errors: the connection would break in the same way without the proxy.
                     let _ = carry(guest, &rules).await;
                     rules.lock().open -= 1;
                 });
@@ -57,37 +57,37 @@ impl Door {
         Self { port, rules, _listening: listening }
     }
 
-    /// New connections lead there.
+    /// Forwards new connections to the given port.
     pub(crate) fn turn_to(&self, port: u16) {
         self.rules.lock().to = port;
     }
 
-    /// New connections are told this, once they have said something, and closed.
+    /// Makes new connections get this response to their first data, after which they are closed.
     pub(crate) fn refuse_with(&self, refusal: Option<Vec<u8>>) {
         self.rules.lock().refusal = refusal;
     }
 
-    /// What is sent on connections that are there is lost from now on.
+    /// Drops all further data on the existing connections, without closing them.
     pub(crate) fn forget_all(&self) {
         self.rules.lock().forgotten += 1;
     }
 
-    /// Closes the connections that are there.
+    /// Closes the existing connections.
     pub(crate) fn close_all(&self) {
         self.rules.lock().closed += 1;
     }
 
-    /// Who says this next is heard, and cut off before he has an answer.
+    /// Forwards the next request that contains `word`, then closes its connection instead of returning the response.
     pub(crate) fn lose_answer_to(&self, word: &'static [u8]) {
         self.rules.lock().last_word = Some(word);
     }
 
-    /// Whether that has happened.
+    /// Returns whether the response selected by `lose_answer_to` has been dropped.
     pub(crate) fn has_lost_answer(&self) -> bool {
         self.rules.lock().last_word.is_none()
     }
 
-    /// How many connections there are.
+    /// Returns the number of open connections.
     pub(crate) fn open(&self) -> usize {
         self.rules.lock().open
     }

@@ -1,4 +1,4 @@
-//! Guests made as fast as a node answers, and which of them are known later on.
+//! Creates guests as fast as the nodes respond, and later checks which of them still exist.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use super::{Http, Server, eventually};
 
-/// Callers that make guests through some nodes, until they are stopped or their node is gone.
+/// Tasks that create guests through the given nodes until they are stopped or their node is down.
 pub(crate) struct Callers {
     stop: Arc<AtomicBool>,
     made: Arc<AtomicUsize>,
@@ -17,7 +17,7 @@ pub(crate) struct Callers {
 }
 
 impl Callers {
-    /// So many for each node.
+    /// Starts `each` tasks per node.
     pub(crate) fn on(nodes: &[Server], each: usize) -> Self {
         let (stop, made) = (Arc::<AtomicBool>::default(), Arc::<AtomicUsize>::default());
         let mut callers = JoinSet::new();
@@ -29,21 +29,21 @@ impl Callers {
         Self { stop, made, callers }
     }
 
-    /// Waits until so many more were acknowledged.
+    /// Waits until `count` more guests have been acknowledged.
     pub(crate) async fn more(&self, count: usize) {
         let wanted = self.made.load(Ordering::Relaxed) + count;
         let made = || async { self.made.load(Ordering::Relaxed) };
         eventually("guests", made, |made| *made >= wanted).await;
     }
 
-    /// Ends it and gives the guests that were acknowledged.
+    /// Stops the tasks and returns the ids of the acknowledged guests.
     pub(crate) async fn stop(self) -> Vec<String> {
         self.stop.store(true, Ordering::Relaxed);
         self.callers.join_all().await.concat()
     }
 }
 
-/// Makes guests until it is told to stop or its node is gone.
+/// Creates guests until it is stopped or the node is down.
 async fn make_guests(
     node: SocketAddr,
     stop: Arc<AtomicBool>,
@@ -54,7 +54,7 @@ async fn make_guests(
         let request = Http::to(node, Method::POST, "/api/v1/auth/create-guest");
         let Ok(answer) = request.exchange().await else { break };
         if answer.status.is_success() {
-            let id = answer.json()["data"]["playerId"].as_str().expect("a guest's id").to_owned();
+            let id = answer.json()["data"]["playerId"].as_str().expect("the response has a player id").to_owned();
             made.push(id);
             counter.fetch_add(1, Ordering::Relaxed);
         }
@@ -62,14 +62,14 @@ async fn make_guests(
     made
 }
 
-/// Which of these guests some node does not know.
+/// Returns the guests that are missing on at least one node.
 pub(crate) async fn missing(nodes: &[Server], told: &[String]) -> Vec<String> {
     let mut missing = Vec::new();
     for id in told {
         for node in nodes {
             let path = format!("/api/v1/auth/check-player/{id}");
             let known = || Http::get(node, &path).send();
-            let answer = eventually("an answer", known, |answer| answer.status != 503).await;
+            let answer = eventually("response other than 503", known, |answer| answer.status != 503).await;
             if answer.status != 200 {
                 missing.push(id.clone());
                 break;

@@ -1,5 +1,5 @@
-//! A tiny HTTP client: one request, one connection, the whole answer. No redirects, no cookies, no
-//! retries, so that what a test sees is what the server sent.
+//! A minimal HTTP client that uses one connection per request and reads the whole response. It has no redirects,
+//! cookies or retries, so tests see exactly what the server sent.
 
 use std::net::SocketAddr;
 
@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 
 use super::{DEADLINE, Server};
 
-/// A request under construction.
+/// An HTTP request builder.
 pub(crate) struct Http {
     address: SocketAddr,
     method: Method,
@@ -22,7 +22,7 @@ pub(crate) struct Http {
     body: Bytes,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
@@ -60,28 +60,28 @@ impl Http {
         self.text(body.to_string())
     }
 
-    /// A body that says it is JSON, whatever it is.
+    /// Sets a raw body with the JSON content type, whether or not it is valid JSON.
     pub(crate) fn text(mut self, body: impl Into<Bytes>) -> Self {
         self.body = body.into();
         self.header(CONTENT_TYPE.as_str(), "application/json")
     }
 
-    /// A body, whose kind a header says.
+    /// Sets a raw body without a content type.
     pub(crate) fn body(mut self, body: impl Into<Bytes>) -> Self {
         self.body = body.into();
         self
     }
 
-    /// Sends it and reads the whole answer.
+    /// Sends the request and reads the whole response.
     pub(crate) async fn send(self) -> Answer {
         let what = format!("{} {}", self.method, self.path);
         tokio::time::timeout(DEADLINE, self.exchange())
             .await
-            .unwrap_or_else(|_| panic!("{what}: no answer within {DEADLINE:?}"))
+            .unwrap_or_else(|_| panic!("{what}: no response within {DEADLINE:?}"))
             .unwrap_or_else(|error| panic!("{what}: {error}"))
     }
 
-    /// As [`Http::send`], for requests whose connection the server may cut.
+    /// Like [`Http::send`], but returns an error if the server closes the connection.
     pub(crate) async fn exchange(self) -> Result<Answer, Box<dyn std::error::Error + Send + Sync>> {
         let stream = TcpStream::connect(self.address).await?;
         stream.set_nodelay(true)?;
@@ -104,18 +104,18 @@ impl Http {
 }
 
 impl Answer {
-    /// The body as JSON.
+    /// Parses the body as JSON.
     pub(crate) fn json(&self) -> Value {
         serde_json::from_slice(&self.body)
-            .unwrap_or_else(|error| panic!("{error} in the answer {} {:?}", self.status, self.body))
+            .unwrap_or_else(|error| panic!("{error} in the response {} {:?}", self.status, self.body))
     }
 
-    /// A header's text, empty if it isn't there.
+    /// Returns a header's value, or an empty string if it is absent.
     pub(crate) fn header(&self, name: &str) -> &str {
         self.headers.get(name).map_or("", |value| value.to_str().expect("headers are ASCII"))
     }
 
-    /// Panics unless status and the two stable parts of an error of `/auth` are these.
+    /// Asserts that this is an `/auth` error with the given status, code and, optionally, message.
     pub(crate) fn assert_error(&self, status: u16, code: &str, message: Option<&str>) {
         let body = self.json();
         assert_eq!(

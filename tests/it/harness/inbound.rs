@@ -1,5 +1,5 @@
-//! What comes in on a client's connection: read, answered where the protocol wants an answer,
-//! recorded in the order of arrival, and applied to the client's copy of the battle state.
+//! The receiving side of a test client. It reads frames, replies to pings, records everything in order of arrival, and
+//! applies deltas to the client's copy of the battle state.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -16,56 +16,56 @@ use super::codec::{self, Frame};
 use super::patch;
 use super::raw::Stream;
 
-/// One thing that arrived, in the order of arrival.
+/// One received item.
 #[derive(Clone, Debug)]
 pub(crate) enum Record {
     /// Engine.IO handshake.
     Opened(Value),
-    /// The namespace was joined.
+    /// The namespace connection succeeded.
     Connected { socket: String },
-    /// The namespace was refused.
+    /// The namespace connection was refused.
     Refused(String),
     /// An event.
     Event(Event),
-    /// An answer to an event of ours.
+    /// The ack for an event that the client sent.
     Ack { id: u64, args: Vec<Value> },
-    /// No more will come.
+    /// The connection closed.
     Closed { why: String },
 }
 
-/// An event as it arrived.
+/// A received event.
 #[derive(Clone, Debug)]
 pub(crate) struct Event {
     pub(crate) name: String,
     pub(crate) args: Vec<Value>,
-    /// The whole frame, for tests that look for what must not be in it.
+    /// The raw frame, for tests that check that something is absent from it.
     pub(crate) raw: String,
-    /// For a `battleEvent`: this client's state after it.
+    /// For a `battleEvent`, this client's state after the event.
     pub(crate) state: Option<Arc<Value>>,
     pub(crate) arrived: Instant,
 }
 
 impl Event {
-    /// Its first argument, null if there is none.
+    /// Returns the first argument, or null if there is none.
     pub(crate) fn arg(&self) -> &Value {
         self.args.first().unwrap_or(&Value::Null)
     }
 }
 
-/// All that has come in on one connection.
+/// Everything received on one connection.
 pub(super) struct Inbound {
     pub(super) records: Mutex<Vec<Record>>,
     pub(super) grown: watch::Sender<usize>,
     pub(super) answers_pings: AtomicBool,
-    /// The battle state after each message, with its number; a reconnect's full state is one, too.
+    /// The battle state after each message, with its sequence number. Includes the full state from a reconnect.
     pub(super) states: Mutex<Vec<(i64, Arc<Value>)>>,
-    /// The states began with one that was asked for.
+    /// Whether `states` starts from a full state instead of from the battle's first message.
     has_base: AtomicBool,
-    /// The ack of this number carries the state to begin with.
+    /// Id of the ack that carries the full state to start from.
     pub(super) base_ack: AtomicU64,
 }
 
-/// The events among the records.
+/// Returns the events among the records.
 pub(crate) fn events(records: &[Record]) -> impl DoubleEndedIterator<Item = &Event> {
     records.iter().filter_map(|record| match record {
         Record::Event(event) => Some(event),
@@ -85,7 +85,7 @@ impl Inbound {
         }
     }
 
-    /// Reads until the connection ends.
+    /// Reads frames until the connection closes.
     pub(super) async fn read(
         self: Arc<Self>,
         mut source: SplitStream<Stream>,
@@ -102,7 +102,7 @@ impl Inbound {
                     }
                     Ok(Frame::Noop) => {}
                     Ok(Frame::Close | Frame::Disconnect) => {
-                        break format!("the server said goodbye: {text}");
+                        break format!("the server disconnected: {text}");
                     }
                     Ok(Frame::Open(open)) => self.push(Record::Opened(open)),
                     Ok(Frame::Connected(payload)) => {
@@ -138,7 +138,7 @@ impl Inbound {
         let mut event =
             Event { name, args, raw: raw.to_owned(), state: None, arrived: Instant::now() };
         match event.name.as_str() {
-            // Messages without a number are not part of the battle's sequence.
+            // Messages without a sequence id are not part of the battle's sequence.
             "battleEvent" if event.arg()["sequenceId"].is_i64() => {
                 let sequence = event.arg()["sequenceId"].as_i64().expect("just checked");
                 event.state = self
@@ -156,20 +156,21 @@ impl Inbound {
         Ok(())
     }
 
-    /// The state after a message. `None` while there is no state to change: a socket that came back
-    /// has none until it asked for it.
+    /// Applies a message's delta and returns the new state. Returns `None` if there is no state to patch, as on a
+    /// reconnected socket that has not received the full state yet.
     fn patched(&self, sequence: i64, delta: Option<&Value>) -> Result<Option<Arc<Value>>, String> {
         let mut states = self.states.lock();
-        // A new battle begins with nothing, whatever battle was seen before.
+        // A new battle starts from an empty state, regardless of any earlier battle.
         let last = states.last().filter(|_| sequence > 0).cloned();
         let mut state = match last {
             None if sequence > 0 => return Ok(None),
             None => Arc::new(json!({})),
-            // Contained in the state that was asked for.
+            // The message is already included in the full state.
             Some((base, _)) if sequence <= base && self.has_base.load(Ordering::Relaxed) => {
                 return Ok(None);
             }
-            // Who comes back is told once more how the last skills ended, since a page may wait for that.
+            // After a reconnect, the server resends the ends of the last skills, because a client may be waiting for
+            // them.
             Some((last, _)) if sequence <= last && delta.is_none() => return Ok(None),
             Some((last, _)) if sequence != last + 1 => {
                 return Err(format!("message {sequence} follows message {last}"));
@@ -178,7 +179,7 @@ impl Inbound {
         };
         if let Some(delta) = delta {
             patch::apply(Arc::make_mut(&mut state), delta)
-                .map_err(|why| format!("the delta does not fit: {why}"))?;
+                .map_err(|why| format!("the delta does not apply: {why}"))?;
         }
         states.push((sequence, state.clone()));
         Ok(Some(state))

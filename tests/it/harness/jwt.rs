@@ -1,4 +1,4 @@
-//! Tokens as whoever knows the secret can make them: the existing server did, with the same claims.
+//! Creates tokens from the shared secret, with the same claims as the Node server's tokens.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -6,10 +6,10 @@ use hmac::{Hmac, KeyInit, Mac};
 use serde_json::{Value, json};
 use sha2::Sha256;
 
-/// The secret of the nodes that tests start with one.
+/// The JWT secret of test nodes that are started with one.
 pub(crate) const SECRET: &str = "a secret for tokens";
 
-/// An access token of the existing server for this player, valid for a day.
+/// Returns a Node server access token for the player, valid for a day.
 pub(crate) fn access(player: &str, jti: &str) -> String {
     signed(
         SECRET,
@@ -19,7 +19,7 @@ pub(crate) fn access(player: &str, jti: &str) -> String {
     )
 }
 
-/// A refresh token of the existing server for this player, valid for a day.
+/// Returns a Node server refresh token for the player, valid for a day.
 pub(crate) fn refresh(player: &str, jti: &str) -> String {
     signed(
         SECRET,
@@ -29,17 +29,17 @@ pub(crate) fn refresh(player: &str, jti: &str) -> String {
     )
 }
 
-/// These claims, signed with this secret.
+/// Signs the claims with the given secret.
 pub(crate) fn signed(secret: &str, claims: &Value) -> String {
     let header = json!({"alg": "HS256", "typ": "JWT"});
     let part = |value: &Value| base64url(value.to_string().as_bytes());
     let message = format!("{}.{}", part(&header), part(claims));
-    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("any length is a key");
+    let mac = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).expect("HMAC accepts keys of any length");
     let signature = mac.chain_update(&message).finalize().into_bytes();
     format!("{message}.{}", base64url(&signature))
 }
 
-/// The id in a token.
+/// Returns a token's `jti`.
 pub(crate) fn id(token: &str) -> String {
     let claims = token.split('.').nth(1).expect("a token has three parts");
     let claims: Value = serde_json::from_slice(&from_base64url(claims)).expect("claims are JSON");
@@ -47,7 +47,7 @@ pub(crate) fn id(token: &str) -> String {
 }
 
 pub(crate) fn now() -> u64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later").as_secs()
+    SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after the Unix epoch").as_secs()
 }
 
 const DIGITS: &str = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
@@ -67,7 +67,7 @@ fn base64url(bytes: &[u8]) -> String {
 }
 
 fn from_base64url(text: &str) -> Vec<u8> {
-    let bits = text.chars().map(|char| DIGITS.find(char).expect("a digit") as u32);
+    let bits = text.chars().map(|char| DIGITS.find(char).expect("a base64url digit") as u32);
     let (mut bytes, mut waiting, mut count) = (Vec::new(), 0u32, 0);
     for six in bits {
         (waiting, count) = (waiting << 6 | six, count + 6);

@@ -1,8 +1,8 @@
-//! What a viewer may know (contract 5.5), checked on everything that viewer ever received.
+//! Checks everything that a viewer received against the visibility rules (contract 5.5).
 //!
-//! The check keeps its own account of what has been revealed: the starter from the beginning, a
-//! pet when it enters, a skill when it is used. In the very message that reveals something, either
-//! is allowed; before it nothing may be seen, after it everything must be.
+//! The check tracks independently what has been revealed: the first pet from the start, other pets when they are
+//! switched in, and skills when they are used. An item must be hidden before the message that reveals it and visible
+//! after it. In that message itself, either is allowed.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +11,12 @@ use serde_json::{Value, json};
 use super::battle::Message;
 use super::team::secret_name;
 
-/// Row 15: numbers start at 0, without gap or repeat, and both viewers are told the same.
+/// Asserts that sequence numbers start at 0 without gaps or repeats, and that both viewers received the same messages
+/// (row 15).
 pub(crate) fn assert_same_story(a: &[Message], b: &[Message]) {
     assert_eq!(a.len(), b.len(), "both viewers get every message");
     for (number, (a, b)) in a.iter().zip(b).enumerate() {
-        assert_eq!(i64::try_from(number), Ok(a.sequence), "numbers are dense: {}", a.raw);
+        assert_eq!(i64::try_from(number), Ok(a.sequence), "sequence numbers are contiguous: {}", a.raw);
         assert_eq!(
             (a.sequence, &a.kind, &a.data, &a.battle),
             (b.sequence, &b.kind, &b.data, &b.battle)
@@ -23,7 +24,7 @@ pub(crate) fn assert_same_story(a: &[Message], b: &[Message]) {
     }
 }
 
-/// Row 17: panics if any message told `viewer` what `foe` had not revealed.
+/// Asserts that no message showed `viewer` anything that `foe` had not revealed (row 17).
 pub(crate) fn assert_nothing_hidden_was_seen(viewer: &str, foe: &str, messages: &[Message]) {
     let mut known = Known::default();
     for message in messages {
@@ -48,12 +49,12 @@ struct Known {
     pets: BTreeSet<String>,
     /// Skills that have been used.
     skills: BTreeSet<String>,
-    /// Skills somebody tried to use and could not: whether that counts as used is left open.
+    /// Skills whose use failed. It is unspecified whether that reveals them.
     tried: BTreeSet<String>,
 }
 
 impl Known {
-    /// What this message reveals of the foe.
+    /// Returns the ids of the opponent's pets or skills that this message reveals.
     fn reveals(&mut self, foe: &str, message: &Message) -> BTreeSet<String> {
         let text = |key: &str| message.data[key].as_str().map(str::to_owned);
         if self.pets.is_empty() {
@@ -90,19 +91,19 @@ impl Case<'_> {
         assert!(
             own["modifierState"].is_object(),
             "{}",
-            self.tell("the own modifierState is missing", own)
+            self.tell("the viewer's modifierState is missing", own)
         );
         for pet in list(own, "team") {
             assert!(
                 pet["isUnknown"] == false && pet["stats"].is_object(),
                 "{}",
-                self.tell("an own pet is hidden", pet)
+                self.tell("one of the viewer's pets is hidden", pet)
             );
             for skill in list(pet, "skills") {
                 assert!(
                     skill["isUnknown"] == false,
                     "{}",
-                    self.tell("an own skill is hidden", skill)
+                    self.tell("one of the viewer's skills is hidden", skill)
                 );
             }
         }
@@ -112,12 +113,12 @@ impl Case<'_> {
         assert!(
             theirs.get("modifierState").is_none(),
             "{}",
-            self.tell("the foe's modifierState is seen", theirs)
+            self.tell("the opponent's modifierState is visible", theirs)
         );
         for (slot, pet) in list(theirs, "team").iter().enumerate() {
             let id = pet["id"]
                 .as_str()
-                .unwrap_or_else(|| panic!("{}", self.tell("a pet without id", pet)));
+                .unwrap_or_else(|| panic!("{}", self.tell("a pet has no id", pet)));
             if self.known.pets.contains(id)
                 || (self.fresh.contains(id) && pet["isUnknown"] == false)
             {
@@ -127,11 +128,11 @@ impl Case<'_> {
                     *pet,
                     unknown_pet(id),
                     "{}",
-                    self.tell("a pet is seen before it appeared", pet)
+                    self.tell("a pet is visible before it appeared", pet)
                 );
                 let name = secret_name(slot, foe);
                 let told = self.message.raw.contains(&name) && !self.fresh.contains(id);
-                assert!(!told, "{}", self.tell("the name of a hidden pet is told", pet));
+                assert!(!told, "{}", self.tell("the name of a hidden pet was leaked", pet));
             }
         }
     }
@@ -147,17 +148,17 @@ impl Case<'_> {
             assert!(
                 pet.get(key).is_none(),
                 "{}",
-                self.tell("what only the owner may know is seen", pet)
+                self.tell("an owner-only field is visible", pet)
             );
         }
         for skill in list(pet, "skills") {
             let id = skill["id"]
                 .as_str()
-                .unwrap_or_else(|| panic!("{}", self.tell("a skill without id", skill)));
+                .unwrap_or_else(|| panic!("{}", self.tell("a skill has no id", skill)));
             assert!(
                 skill.get("modifierState").is_none(),
                 "{}",
-                self.tell("a skill's modifierState is seen", skill)
+                self.tell("a skill's modifierState is visible", skill)
             );
             if self.known.skills.contains(id) {
                 assert_eq!(
@@ -171,7 +172,7 @@ impl Case<'_> {
                     *skill,
                     unknown_skill(id),
                     "{}",
-                    self.tell("a skill is seen before its use", skill)
+                    self.tell("a skill is visible before its use", skill)
                 );
             }
         }
@@ -186,7 +187,7 @@ fn list<'a>(value: &'a Value, key: &str) -> &'a [Value] {
     value[key].as_array().map_or(&[], Vec::as_slice)
 }
 
-/// Contract 5.5: what stands for a pet that has not appeared.
+/// Returns the placeholder for a pet that has not appeared (contract 5.5).
 pub(crate) fn unknown_pet(id: &str) -> Value {
     json!({
         "isUnknown": true, "id": id, "name": "", "speciesID": "", "element": "Normal",

@@ -1,7 +1,7 @@
-//! A player that costs little, for tests with thousands of them: one task, no records.
+//! A lightweight test player for tests with thousands of them. It uses one task and records nothing.
 //!
-//! It answers both heartbeats whenever it waits for anything, looks only into the messages that ask
-//! it to choose or end its battle, and fights as a [`Manner`] says.
+//! It replies to both kinds of heartbeat while it waits, parses only the messages that prompt for a choice or end the
+//! battle, and plays according to a [`Manner`].
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -21,36 +21,36 @@ use super::codec::{self, Frame};
 use super::raw::{Stream, try_dial};
 use super::{Server, team};
 
-/// Longest wait for an answer. Far beyond what the contract gives: what hangs is to be seen.
+/// Timeout for an ack. It is far above the contract's limit, so that it only detects hangs.
 const PATIENCE: Duration = Duration::from_secs(30);
 const ANIMATION: Duration = Duration::from_millis(300);
 
-/// Who hears of no match for so long looks whether he missed it.
+/// Time without `matchSuccess` after which a player checks whether they missed it.
 const MATCH_PATIENCE: Duration = Duration::from_secs(3);
 
-/// The connection is gone.
+/// Error returned when the connection is closed.
 #[derive(Debug)]
 pub(crate) struct Gone;
 
-/// How a player plays.
+/// A player's behaviour.
 #[derive(Clone, Copy)]
 pub(crate) struct Manner {
-    /// Shortest and longest time for a choice, milliseconds.
+    /// Minimum and maximum think time per choice, in milliseconds.
     pub(crate) think_ms: (u64, u64),
-    /// One choice in so many is preceded by an animation; 0 means none.
+    /// One in this many choices is preceded by an animation. 0 means none.
     pub(crate) animates: u32,
-    /// One choice in so many is left to the turn's time-out; 0 means none.
+    /// One in this many choices is left to the turn timeout. 0 means none.
     pub(crate) dreams: u32,
 }
 
-/// What many players saw together.
+/// Statistics shared by many players.
 #[derive(Default)]
 pub(crate) struct Ledger {
-    /// Time from an event to its ack, by the event's name.
+    /// Latency from an event to its ack, by event name.
     pub(crate) acks: Mutex<BTreeMap<&'static str, Vec<Duration>>>,
-    /// Acks that were no success, by event and text.
+    /// Number of error acks, by event and error text.
     pub(crate) refusals: Mutex<BTreeMap<String, u64>>,
-    /// Battles by how they ended for one of the two players.
+    /// Number of battle ends by reason, counted once per player.
     pub(crate) ends: Mutex<BTreeMap<String, u64>>,
 }
 
@@ -67,30 +67,30 @@ impl Ledger {
         *self.ends.lock().entry(how.to_owned()).or_default() += 1;
     }
 
-    /// How many answers there were to this event.
-    #[allow(dead_code, reason = "only the bench asks")]
+    /// Returns the number of acks for the given event.
+    #[allow(dead_code, reason = "only used by the benchmark")]
     pub(crate) fn acks_of(&self, name: &str) -> usize {
         self.acks.lock().get(name).map_or(0, Vec::len)
     }
 
-    /// How many battles ended in any other way for one of the two players.
+    /// Returns the number of battle ends with any other reason, counted once per player.
     pub(crate) fn ended_otherwise_than(&self, how: &str) -> u64 {
         self.ends.lock().iter().filter(|(end, _)| *end != how).map(|(_, count)| count).sum()
     }
 
-    /// How many battles ended so for one of the two players.
+    /// Returns the number of battle ends with the given reason, counted once per player.
     pub(crate) fn ended(&self, how: &str) -> u64 {
         self.ends.lock().get(how).copied().unwrap_or_default()
     }
 }
 
-/// Whether it is not known what became of it, and the same may be asked again.
+/// Returns whether the request's outcome is unknown, so that it may be retried.
 fn is_retryable(answer: &Value) -> bool {
     answer["details"] == "BATTLE_OWNER_TEMP_UNAVAILABLE"
         || answer["details"] == "CLUSTER_UNAVAILABLE"
 }
 
-/// A connected player.
+/// A connected lightweight player.
 pub(crate) struct Light {
     stream: Stream,
     player: String,
@@ -102,13 +102,13 @@ pub(crate) struct Light {
 }
 
 impl Light {
-    /// Connects a player with a session id of its own.
+    /// Connects a player with its own session id.
     pub(crate) async fn connect(server: &Server, player: &str, from: Ipv4Addr) -> Self {
         let light = Self::reach(server.address(), player, from).await;
-        light.unwrap_or_else(|refused| panic!("{player} can't connect: {refused}"))
+        light.unwrap_or_else(|refused| panic!("{player} cannot connect: {refused}"))
     }
 
-    /// The same at a server that may be dead, or let nobody in; the error says which.
+    /// Like `connect`, but returns an error if the server is down or refuses the connection.
     pub(crate) async fn reach(
         server: SocketAddr,
         player: &str,
@@ -128,7 +128,7 @@ impl Light {
             room_closed: false,
         };
         let greeted = light.send(codec::connect(None)).await;
-        greeted.map_err(|Gone| "the CONNECT packet is not taken".to_owned())?;
+        greeted.map_err(|Gone| "the connection closed before CONNECT was sent".to_owned())?;
         let deadline = Instant::now() + PATIENCE;
         loop {
             match light.next(deadline).await {
@@ -140,7 +140,7 @@ impl Light {
         }
     }
 
-    /// Does nothing but live, until the connection is gone.
+    /// Only replies to heartbeats, until the connection closes.
     pub(crate) async fn idle(mut self) -> Gone {
         loop {
             if let Err(gone) = self.next(Instant::now() + PATIENCE).await {
@@ -149,7 +149,7 @@ impl Light {
         }
     }
 
-    /// Queues, and fights one battle to its end.
+    /// Joins the queue and plays one battle to its end.
     pub(crate) async fn fight_once(
         &mut self,
         team: usize,
@@ -169,7 +169,7 @@ impl Light {
         Ok(())
     }
 
-    /// Plays without end, from wherever this player's battle stands.
+    /// Plays battles until the connection closes, starting by resuming the player's current battle.
     pub(crate) async fn play_on(
         &mut self,
         team: usize,
@@ -184,7 +184,7 @@ impl Light {
             (self.matched, self.end, self.room_closed) = (false, None, false);
             match status {
                 Some("Unstarted") => drop(self.ask("ready", &[], ledger).await?),
-                // Whatever asked him while he was away is not asked again.
+                // Prompts that were sent while the player was disconnected are not repeated.
                 Some(_) => {
                     self.asked = true;
                     self.battle(manner, &mut rng, ledger).await?;
@@ -229,7 +229,7 @@ impl Light {
             };
             let [skills, others] = [of("use-skill"), of("switch-pet")];
             let choice = skills.choose(rng).or_else(|| others.choose(rng)).copied();
-            // The turn's clock may have been quicker.
+            // The turn may already have timed out.
             if let Some(choice) = choice.or_else(|| of("do-nothing").first().copied()) {
                 let choice = std::slice::from_ref(choice);
                 let answer = self.ask("submitPlayerSelection", choice, ledger).await?;
@@ -252,7 +252,7 @@ impl Light {
         Ok(())
     }
 
-    /// Emits an event and waits for its ack; panics if there is none in a long time.
+    /// Emits an event and waits for its ack. Panics on timeout.
     pub(crate) async fn ask(
         &mut self,
         name: &'static str,
@@ -271,7 +271,7 @@ impl Light {
                     return Ok(answer);
                 }
                 Some(_) => {}
-                None => panic!("no answer to {name} within {PATIENCE:?}"),
+                None => panic!("no ack for {name} within {PATIENCE:?}"),
             }
         }
     }
@@ -286,7 +286,7 @@ impl Light {
         self.stream.send(Message::text(text)).await.map_err(|_| Gone)
     }
 
-    /// The next frame that may matter, after heartbeats were answered; `None` at the deadline.
+    /// Returns the next relevant frame, replying to heartbeats meanwhile. Returns `None` at the deadline.
     async fn next(&mut self, deadline: Instant) -> Result<Option<Frame>, Gone> {
         loop {
             let Ok(message) = tokio::time::timeout_at(deadline, self.stream.next()).await else {
@@ -307,7 +307,7 @@ impl Light {
         }
     }
 
-    /// Whether somebody may wait for this frame. Notes what an event says about the battle.
+    /// Returns whether a caller may be waiting for this frame, and updates the battle status from it.
     fn matters(&mut self, text: &str) -> bool {
         if !text.starts_with("42") {
             return true;

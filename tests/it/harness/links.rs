@@ -1,8 +1,8 @@
-//! The ways between nodes, so that a test can cut them: a TCP proxy for each direction.
+//! Network links between nodes that tests can partition, implemented as one TCP proxy per direction.
 //!
-//! What is sent over a way that is cut waits, as on a network that loses packets: nobody is told, no
-//! connection breaks. Once the way is healed, it arrives. A way can also let each connection pass so many
-//! bytes and make the rest wait: that catches something large in its middle. And nodes can be far apart.
+//! Data sent over a partitioned link is held, as on a network that drops packets: there is no error, and the connection
+//! stays open. It is delivered once the link is healed. A link can also stall each connection after a number of bytes,
+//! to interrupt a large transfer, and can add latency.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,25 +18,25 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
-/// How long a test waits for a connection that reaches its limit.
+/// Timeout for waiting until a connection reaches its byte limit.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Who calls whom, by their places.
+/// A directed link, as the indexes of the source and destination nodes.
 type Way = (usize, usize);
 
-/// What is in the way.
+/// The faults that are currently injected.
 #[derive(Default)]
 struct Barriers {
-    /// Milliseconds that everything takes from one node to another, each time others.
+    /// Range of the one-way latency in milliseconds, sampled for each chunk.
     length_ms: Range<u64>,
     cut: BTreeSet<Way>,
-    /// Bytes that one connection may carry there.
+    /// Number of bytes after which a connection stalls, per link.
     limits: BTreeMap<Way, usize>,
-    /// How often a connection has reached its limit.
+    /// Number of times that a connection has reached its limit.
     held: usize,
-    /// Grows whenever those that wait are to be broken.
+    /// Incremented to break the connections that are stalled at their limit.
     breaks: usize,
-    /// Grows whenever all connections that there are get lost.
+    /// Incremented to blackhole all existing connections.
     losses: usize,
 }
 
@@ -52,7 +52,7 @@ impl Barriers {
     }
 }
 
-/// All ways between some nodes. Dropped, they are gone.
+/// The links between a set of nodes. The proxies stop on drop.
 pub(crate) struct Links {
     barriers: watch::Sender<Barriers>,
     addresses: Vec<Vec<String>>,
@@ -60,7 +60,7 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// Ways to nodes that will listen on these ports.
+    /// Creates links to nodes that will listen on the given ports.
     pub(crate) async fn to(ports: &[u16]) -> Self {
         let barriers = watch::Sender::<Barriers>::default();
         let (mut addresses, mut proxies) = (Vec::new(), JoinSet::new());
@@ -68,7 +68,7 @@ impl Links {
             let mut seen_from_it = Vec::new();
             for (to, port) in ports.iter().enumerate() {
                 let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
-                let address = listener.local_addr().expect("it is bound");
+                let address = listener.local_addr().expect("the listener is bound");
                 seen_from_it.push(address.to_string());
                 proxies.spawn(proxy(listener, *port, (from, to), barriers.clone()));
             }
@@ -77,17 +77,17 @@ impl Links {
         Self { barriers, addresses, _proxies: proxies }
     }
 
-    /// Where this node reaches that one.
+    /// Returns the address at which node `from` reaches node `to`.
     pub(crate) fn address(&self, from: usize, to: usize) -> &str {
         &self.addresses[from][to]
     }
 
-    /// From now on everything takes so long from one node to another, milliseconds.
+    /// Sets the range of the one-way latency between nodes, in milliseconds.
     pub(crate) fn stretch(&self, length_ms: Range<u64>) {
         self.barriers.send_modify(|barriers| barriers.length_ms = length_ms);
     }
 
-    /// Cuts all ways to and from a node.
+    /// Partitions a node from all others.
     pub(crate) fn isolate(&self, node: usize) {
         self.barriers.send_modify(|barriers| {
             let others = 0..self.addresses.len();
@@ -95,7 +95,7 @@ impl Links {
         });
     }
 
-    /// Everybody reaches everybody again.
+    /// Removes all partitions and byte limits.
     pub(crate) fn heal(&self) {
         self.barriers.send_modify(|barriers| {
             barriers.cut.clear();
@@ -103,7 +103,7 @@ impl Links {
         });
     }
 
-    /// From now on what a connection sends to this node waits once it has sent so many bytes.
+    /// Stalls each connection to `node` once it has sent `bytes` bytes.
     pub(crate) fn hold_after(&self, bytes: usize, node: usize) {
         self.barriers.send_modify(|barriers| {
             let ways = (0..self.addresses.len()).map(|from| ((from, node), bytes));
@@ -111,7 +111,7 @@ impl Links {
         });
     }
 
-    /// Waits until connections have reached their limit so many times since the beginning.
+    /// Waits until connections have reached their limit `times` times in total.
     pub(crate) async fn held(&self, times: usize) {
         let mut barriers = self.barriers.subscribe();
         let held = barriers.wait_for(|barriers| barriers.held >= times);
@@ -120,13 +120,13 @@ impl Links {
         assert!(held.is_ok(), "{seen} of {times} connections have reached their limit");
     }
 
-    /// From now on nothing comes through the connections that there are, and nobody is told: as when a firewall
-    /// forgets them. New ones are as good as ever.
+    /// Silently drops all traffic on the existing connections, as a firewall does when it loses their state. New
+    /// connections work normally.
     pub(crate) fn lose_connections(&self) {
         self.barriers.send_modify(|barriers| barriers.losses += 1);
     }
 
-    /// Breaks the connections that wait at their limit: both ends see that.
+    /// Breaks the connections that are stalled at their limit. Both ends see them close.
     pub(crate) fn break_held(&self) {
         self.barriers.send_modify(|barriers| barriers.breaks += 1);
     }
@@ -137,7 +137,7 @@ async fn proxy(listener: TcpListener, port: u16, way: Way, barriers: watch::Send
     while let Ok((caller, _)) = listener.accept().await {
         while connections.try_join_next().is_some() {}
         let barriers = barriers.clone();
-        // A connection that breaks is what it would be without the proxy.
+        // Ignore errors: the connection would break in the same way without the proxy.
         connections.spawn(async move { drop(carry(caller, port, way, barriers).await) });
     }
 }
@@ -149,7 +149,7 @@ async fn carry(
     barriers: watch::Sender<Barriers>,
 ) -> io::Result<()> {
     pass(&barriers, way, 0).await?;
-    // To connect takes a way there and back.
+    // Connecting takes one round trip.
     let (there, back) = (barriers.borrow().length(), barriers.borrow().length());
     sleep(there + back).await;
     let callee = TcpStream::connect(("127.0.0.1", port)).await?;
@@ -190,7 +190,7 @@ async fn copy(
     }
 }
 
-/// Bytes, and when they arrive.
+/// A chunk of bytes and its delivery time.
 type Piece = (Instant, Vec<u8>);
 
 async fn write(mut arriving: mpsc::Receiver<Piece>, mut to: OwnedWriteHalf) -> io::Result<()> {
@@ -218,16 +218,16 @@ async fn read(
         pass(barriers, way, carried).await?;
         let arrives = Instant::now() + barriers.borrow().length();
         if on_the_way.send((arrives, piece[..read].to_vec())).await.is_err() || read == 0 {
-            // Its end arrives last.
+            // Leave it to the writer to finish, so that EOF is delivered after all data.
             return std::future::pending().await;
         }
     }
 }
 
-/// Waits until nothing is in the way of a connection that has carried so much.
+/// Waits until no partition or limit blocks a connection that has carried `carried` bytes.
 async fn pass(barriers: &watch::Sender<Barriers>, way: Way, carried: usize) -> io::Result<()> {
     let mut seen = barriers.subscribe();
-    // Whoever could cut it lives longer than the proxies.
+    // Cannot fail: the sender outlives the proxies.
     let _ = seen.wait_for(|barriers| !barriers.cut.contains(&way)).await;
     let breaks = seen.borrow().breaks;
     if carried <= seen.borrow().limit(way) {

@@ -1,4 +1,4 @@
-//! What a server wrote, which tests search and show when they fail.
+//! A server's captured output, which tests search and print on failure.
 
 use std::io::{BufRead, BufReader, Read};
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use tokio::sync::watch;
 
 use super::DEADLINE;
 
-/// Lines shown when a test fails.
+/// Number of lines printed when a test fails.
 const TAIL_LINES: usize = 60;
 
-/// What a server wrote, line by line.
+/// A server's captured output, line by line.
 #[derive(Clone, Default)]
 pub(crate) struct Log(Arc<LogInner>);
 
@@ -23,7 +23,7 @@ struct LogInner {
 }
 
 impl Log {
-    /// Reads what a process writes until it ends.
+    /// Spawns a thread that captures a process's output stream until it closes.
     pub(super) fn follow(
         &self,
         name: &'static str,
@@ -40,23 +40,23 @@ impl Log {
         })
     }
 
-    /// The first line that is as wanted.
+    /// Returns the first line that matches the predicate.
     pub(crate) fn find(&self, wanted: impl Fn(&str) -> bool) -> Option<String> {
         self.0.lines.lock().iter().find(|line| wanted(line)).cloned()
     }
 
-    /// How many lines have this in them.
+    /// Returns the number of lines that contain `text`.
     pub(crate) fn count(&self, text: &str) -> usize {
         self.0.lines.lock().iter().filter(|line| line.contains(text)).count()
     }
 
-    /// Its last lines.
+    /// Returns the last lines.
     pub(crate) fn tail(&self) -> String {
         let lines = self.0.lines.lock();
         lines[lines.len().saturating_sub(TAIL_LINES)..].join("\n")
     }
 
-    /// Waits until there is a line as wanted, and gives what was found in it.
+    /// Waits for a line for which `wanted` returns a value, and returns that value.
     pub(super) async fn wait<T>(&self, what: &str, wanted: impl Fn(&str) -> Option<T>) -> T {
         let mut grown = self.0.grown.subscribe();
         let found = async {
@@ -68,12 +68,12 @@ impl Log {
                 if self.find(|line| line == "(end of out)").is_some() {
                     return None;
                 }
-                grown.changed().await.expect("the log lives as long as its reader");
+                grown.changed().await.expect("the log outlives its reader");
             }
         };
         match tokio::time::timeout(DEADLINE, found).await {
             Ok(Some(found)) => found,
-            Ok(None) => panic!("the server ended before {what}\n{}", self.tail()),
+            Ok(None) => panic!("the server exited before {what}\n{}", self.tail()),
             Err(_) => panic!("no {what} within {DEADLINE:?}\n{}", self.tail()),
         }
     }

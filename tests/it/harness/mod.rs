@@ -1,6 +1,6 @@
-//! What the tests play with: servers as real processes, clients, battles.
+//! The integration test harness: server processes, clients and battles.
 //!
-//! Nothing here knows the server's types: it knows the wire, as a client does.
+//! Like a real client, it uses only the wire protocol and none of the server's types.
 
 pub(crate) mod battle;
 pub(crate) mod cluster;
@@ -48,31 +48,31 @@ pub(crate) use raw::Raw;
 pub(crate) use socket::{Client, Dial};
 pub(crate) use turns::turn;
 
-/// How long a test waits for what must come soon. Generous: a slow machine is no defect.
+/// Timeout for anything that should happen promptly. It is generous, so that tests pass on slow hosts.
 pub(crate) const DEADLINE: Duration = Duration::from_secs(60);
 
-/// Lets this process open as many files as it may: thousands of clients are thousands of files.
+/// Raises this process's open file limit to the hard limit, because each client needs a file descriptor.
 pub(crate) fn raise_open_files() {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, ..limit };
-    setrlimit(Resource::Nofile, raised).expect("the hard limit is allowed");
+    setrlimit(Resource::Nofile, raised).expect("the soft limit can be raised to the hard limit");
 }
 
-/// Makes a guest as clients do and gives its id.
+/// Creates a guest over REST and returns its id.
 pub(crate) async fn guest(server: &Server) -> String {
     let answer = Http::post(server, "/api/v1/auth/create-guest").send().await;
     assert_eq!(answer.status, 200, "{answer:?}");
     answer.json()["data"]["playerId"].as_str().expect("a guest has an id").to_owned()
 }
 
-/// Makes a guest and connects it without a session id.
+/// Creates a guest and connects it without a session id.
 pub(crate) async fn connected_guest(server: &Server) -> (String, Client) {
     let id = guest(server).await;
     let client = Dial::player(server, &id).open().await;
     (id, client)
 }
 
-/// Asks again until the answer is as wanted.
+/// Polls `ask` until its result satisfies `wanted`.
 pub(crate) async fn eventually<T, F>(
     what: &str,
     ask: impl FnMut() -> F,
@@ -85,7 +85,7 @@ where
     within(DEADLINE, Instant::now(), what, ask, wanted).await
 }
 
-/// The same, within so long from a moment that may lie in the past: for what is promised by then.
+/// Like `eventually`, but with a time limit measured from `since`. Use it to check timing guarantees.
 pub(crate) async fn within<T, F>(
     promised: Duration,
     since: Instant,
@@ -98,13 +98,13 @@ where
     T: std::fmt::Debug,
 {
     loop {
-        // What is seen now was true at the latest now: how long looking takes does not count.
+        // Measure before polling, so that the time the poll takes does not count against the limit.
         let waited = since.elapsed();
         let answer = ask().await;
         if wanted(&answer) {
             return answer;
         }
-        assert!(waited < promised, "no {what} within {promised:?}; last answer {answer:?}");
+        assert!(waited < promised, "no {what} within {promised:?}; last result {answer:?}");
         tokio::time::sleep(Duration::from_millis(60)).await;
     }
 }

@@ -1,5 +1,5 @@
-//! A name that leads to two machines, of which the first one has gone: it takes no connection and refuses none.
-//! `names.c` is preloaded into the process that looks the name up.
+//! A host name that resolves to two addresses. The first is unresponsive: it neither accepts nor refuses connections.
+//! `names.c` is preloaded into the process that resolves the name.
 
 use std::net::{SocketAddr, TcpStream};
 use std::sync::OnceLock;
@@ -8,30 +8,30 @@ use socket2::{Domain, Socket, Type};
 
 use super::process::Options;
 
-/// The name.
+/// The host name.
 pub(crate) const SHARED: &str = "shared.example";
 const SOURCE: &str = include_str!("../../faults/names.c");
 
-/// The machine that has gone, for as long as this is there.
+/// Simulates the unresponsive host until it is dropped.
 pub(crate) struct Gone {
     _socket: Socket,
-    /// Nobody takes it, so there is no room for another one.
+    /// A connection that is never accepted, which fills the listen backlog.
     _waiting: TcpStream,
 }
 
 impl Gone {
-    /// One where others listen at this port of 127.0.0.1.
+    /// Creates an unresponsive listener on 127.0.0.2, with the port that the real service uses on 127.0.0.1.
     pub(crate) fn beside(port: u16) -> Self {
         let address = SocketAddr::from(([127, 0, 0, 2], port));
-        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
-        socket.bind(&address.into()).expect("nobody else is there");
-        socket.listen(0).expect("it is bound");
-        let waiting = TcpStream::connect(address).expect("the first one has room");
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).expect("the socket is created");
+        socket.bind(&address.into()).expect("the address is free");
+        socket.listen(0).expect("the socket is bound");
+        let waiting = TcpStream::connect(address).expect("the backlog has room for one connection");
         Self { _socket: socket, _waiting: waiting }
     }
 }
 
-/// A server that looks the name up.
+/// Configures a server to resolve the name.
 pub(crate) fn known_to(options: Options) -> Options {
     static LIBRARY: OnceLock<String> = OnceLock::new();
     let library = || super::library::compiled("names", SOURCE).display().to_string();
