@@ -1,4 +1,4 @@
-//! What released versions have stored opens whole: see tests/released/README.md.
+//! Data stored by released versions must open without loss. See tests/released/README.md.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use crate::harness::{Dial, Http, Server};
 use crate::metrics::scrape;
 use crate::tokens::verify;
 
-/// So that time alone changes nothing.
+/// Settings with long lifetimes, so that nothing in the stored data expires.
 const SETTINGS: [(&str, &str); 6] = [
     ("JWT_SECRET", "released-secret-0123456789abcdef"),
     ("JWT_EXPIRES_IN", "36500d"),
@@ -25,8 +25,8 @@ const SETTINGS: [(&str, &str); 6] = [
 
 fn stored() -> impl Iterator<Item = PathBuf> {
     let all = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
-    let entries = fs::read_dir(all).expect("it is in the repository");
-    entries.map(|entry| entry.expect("it can be listed").path()).filter(|path| path.is_dir())
+    let entries = fs::read_dir(all).expect("tests/released exists");
+    entries.map(|entry| entry.expect("list the directory").path()).filter(|path| path.is_dir())
 }
 
 fn node(folder: tempfile::TempDir) -> Server {
@@ -39,10 +39,10 @@ fn node_by(options: Options, folder: tempfile::TempDir) -> Server {
 }
 
 fn text(value: &Value) -> &str {
-    value.as_str().expect("a text")
+    value.as_str().expect("a string")
 }
 
-/// JavaScript wrote the expected values, and there `100.0` is `100`.
+/// Normalises numbers, because the expected values were written by JavaScript, where `100.0` equals `100`.
 fn as_in_javascript(value: Value) -> Value {
     match value {
         Value::Number(number) => number.as_f64().into(),
@@ -54,9 +54,9 @@ fn as_in_javascript(value: Value) -> Value {
     }
 }
 
-/// All of it is there, and goes on.
+/// Asserts that all stored data is present and that its battles can continue.
 async fn is_whole(server: &Server, wanted: &Value) {
-    for (path, answer) in wanted["answers"].as_object().expect("answers by their paths") {
+    for (path, answer) in wanted["answers"].as_object().expect("expected responses by path") {
         let now = Http::get(server, path).send().await;
         assert_eq!(now.status.as_u16(), answer["status"], "{path}");
         assert_eq!(
@@ -87,19 +87,19 @@ async fn is_whole(server: &Server, wanted: &Value) {
 }
 
 fn unpacked(stored: &Path) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("make a folder");
+    let folder = tempfile::tempdir().expect("create a directory");
     let mut tar = Command::new("tar");
     tar.args(["--strip-components=1", "-xzf"]).arg(stored.join("data.tar.gz"));
-    assert!(tar.arg("-C").arg(folder.path()).status().expect("tar is there").success());
+    assert!(tar.arg("-C").arg(folder.path()).status().expect("tar is installed").success());
     folder
 }
 
-/// The change of format takes some of the first tenths of a second.
+/// The format migration runs within the first few hundred milliseconds.
 #[tokio::test]
 async fn a_power_cut_while_a_released_folder_is_opened_for_the_first_time_costs_nothing() {
-    let stored = stored().find(|path| path.ends_with("5f1cf36")).expect("it has the first format");
-    let wanted = fs::read(stored.join("state.json")).expect("what must be found");
-    let wanted: Value = serde_json::from_slice(&wanted).expect("it is JSON");
+    let stored = stored().find(|path| path.ends_with("5f1cf36")).expect("the fixture with the first format exists");
+    let wanted = fs::read(stored.join("state.json")).expect("read the expected state");
+    let wanted: Value = serde_json::from_slice(&wanted).expect("valid JSON");
     let mut server = node_by(Options::default().on_mortal_disk(), unpacked(&stored));
     for ms in [1, 5, 20, 40, 60, 90, 130, 180, 250, 350] {
         server.start_again();
@@ -114,8 +114,8 @@ async fn a_power_cut_while_a_released_folder_is_opened_for_the_first_time_costs_
 #[tokio::test]
 async fn data_folders_and_backups_of_released_versions_open_whole() {
     for stored in stored() {
-        let wanted = fs::read(stored.join("state.json")).expect("what must be found");
-        let wanted: Value = serde_json::from_slice(&wanted).expect("it is JSON");
+        let wanted = fs::read(stored.join("state.json")).expect("read the expected state");
+        let wanted: Value = serde_json::from_slice(&wanted).expect("valid JSON");
 
         let mut server = node(unpacked(&stored));
         server.restart().await;
@@ -123,7 +123,7 @@ async fn data_folders_and_backups_of_released_versions_open_whole() {
 
         let backup = stored.join("backup.bin");
         if backup.exists() {
-            let folder = tempfile::tempdir().expect("make a folder");
+            let folder = tempfile::tempdir().expect("create a directory");
             let [from, to] = [&*backup, folder.path()].map(|path| path.to_str().expect("plain"));
             said(&run_to_end(&["restore", "--from", from, "--data-dir", to], &[]).await);
             let mut server = node(folder);

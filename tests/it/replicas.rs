@@ -1,5 +1,5 @@
-//! Replicas of battles that fail, differ from each other, or are not needed: players notice the first two
-//! at most by an end, and never by a room that is stuck.
+//! Battle replicas that fail, diverge or are no longer needed. At worst, a failure or divergence ends the battle; it
+//! never leaves a room stuck.
 
 use serde_json::json;
 
@@ -10,9 +10,9 @@ use crate::harness::process::Options;
 use crate::harness::{Duel, Fighter, Http, Server, eventually};
 use crate::metrics::scrape;
 
-/// In the middle of the second turn, when A has been told more of it than B.
+/// Panics in the middle of the second turn, when A has received more of it than B.
 const FAILS: &str = "told=40*off->1*panic";
-/// What tells of such a panic.
+/// Log text that identifies a failpoint panic.
 const FAILPOINT: &str = "failpoint ";
 const FAULTS: &str = "serverv2_battle_replica_faults_total";
 
@@ -20,12 +20,12 @@ async fn faults(server: &Server, fault: &str) -> f64 {
     scrape(server).await.sum(FAULTS, &[("fault", fault)])
 }
 
-/// Waits until a node has counted so many faults of a kind.
+/// Waits until a node has counted at least `times` faults of a kind.
 async fn counts(server: &Server, fault: &str, times: f64) {
     eventually(fault, || faults(server, fault), |count| *count >= times).await;
 }
 
-/// One node fails or falsifies at some of its inputs, by its place.
+/// Starts a cluster in which the node at the given index has these failpoints.
 async fn trio_with(at: usize, armed: &str) -> Trio {
     Trio::start_with(|node, options: Options| match node {
         _ if node == at => options.env("FAILPOINTS", armed).may_panic(&[FAILPOINT]),
@@ -34,7 +34,7 @@ async fn trio_with(at: usize, armed: &str) -> Trio {
     .await
 }
 
-/// A's node is the first and the home of the battle, B's is the second.
+/// Starts a battle with A on the first node, which is the coordinator, and B on the second.
 async fn duel_on(trio: &Trio) -> Duel {
     let a = Fighter::new(&trio.nodes[0], 0).await;
     let b = Fighter::new(&trio.nodes[1], 1).await;
@@ -52,7 +52,8 @@ async fn plays_to_a_regular_end(duel: &Duel) {
     }
 }
 
-/// Both are told that the room is closed and not who won, are free, and the report says so.
+/// Asserts that both players get `roomClosed` without a winner and can queue again, and that the report shows an
+/// abandoned battle.
 async fn is_aborted(duel: &Duel, server: &Server) {
     for fighter in [&duel.a, &duel.b] {
         let closed = fighter.client.event("roomClosed").await;
@@ -95,7 +96,7 @@ async fn a_battle_whose_engine_fails_again_and_again_is_aborted_and_its_players_
     duel.b.client.ask("submitPlayerSelection", &[last]).await;
     is_aborted(&duel, &server).await;
     counts(&server, "given_up", 1.0).await;
-    assert!(server.has_panicked(), "what every test of a server looks for is what it logs");
+    assert!(server.has_panicked(), "the harness detects the logged panic");
 }
 
 #[tokio::test]
@@ -104,7 +105,7 @@ async fn a_replica_that_differs_from_its_home_is_built_again_and_agrees() {
     let duel = duel_on(&trio).await;
     plays_to_a_regular_end(&duel).await;
     counts(&trio.nodes[1], "rebuilt", 1.0).await;
-    assert!(faults(&trio.nodes[1], "differed").await < 2.0, "once, and not at the end");
+    assert!(faults(&trio.nodes[1], "differed").await < 2.0, "it diverged once, and not at the end");
     assert!(faults(&trio.nodes[0], "rebuilt").await < 1.0);
 }
 
@@ -123,7 +124,7 @@ async fn a_battle_on_which_no_two_replicas_can_agree_is_aborted() {
     let duel = duel_on(&trio).await;
     let mut asked = -1;
     while duel.a.client.events("roomClosed").is_empty() {
-        // A turn may be the one in which it is aborted.
+        // The battle may be aborted in any turn.
         for fighter in [&duel.a, &duel.b] {
             let choices = fighter.client.ask("getAvailableSelection", &[]).await;
             let first = choices["data"].as_array().and_then(|choices| choices.first()).cloned();
@@ -132,7 +133,7 @@ async fn a_battle_on_which_no_two_replicas_can_agree_is_aborted() {
             }
         }
         asked += 1;
-        assert!(asked < 200, "nothing comes of it");
+        assert!(asked < 200, "the battle was never aborted");
     }
     is_aborted(&duel, &trio.nodes[2]).await;
 }
@@ -146,15 +147,15 @@ async fn a_node_that_a_battles_players_have_left_stops_playing_it_and_starts_aga
         let node = &trio.nodes[at];
         move || async move { scrape(node).await.sum("serverv2_battle_replicas", &[]) }
     };
-    eventually("a replica at B's node", played(1), |count| *count > 0.5).await;
+    eventually("a replica on B's node", played(1), |count| *count > 0.5).await;
     duel.b.reconnect(&trio.nodes[2]).await;
-    eventually("none at the node that was left", played(1), |count| *count < 0.5).await;
-    // The home keeps one without a socket.
+    eventually("no replica on the node that B left", played(1), |count| *count < 0.5).await;
+    // The coordinator keeps its replica even without a socket.
     duel.a.reconnect(&trio.nodes[2]).await;
     duel.b.reconnect(&trio.nodes[1]).await;
     duel.a.client.event("reconnectTest").await;
     duel.b.client.event("reconnectTest").await;
     duel.attack_once(asked).await;
     duel.b.assert_in_step().await;
-    assert!(played(0)().await > 0.5, "the home");
+    assert!(played(0)().await > 0.5, "the coordinator keeps its replica");
 }

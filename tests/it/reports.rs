@@ -1,5 +1,5 @@
-//! Battle reports (checklist row 26): every battle has one, once, whoever dies, with all that an observer
-//! would have seen, wherever it is kept.
+//! Battle reports (checklist row 26). Every battle has exactly one report with everything that an observer would have
+//! seen, regardless of node failures and of where reports are stored.
 
 mod database;
 mod deaths;
@@ -20,14 +20,14 @@ wherever_players_are_kept! {
     reports_can_be_switched_off
 }
 
-/// A route's answer.
+/// Returns a route's JSON response, asserting that its status is 200.
 async fn get(server: &Server, path: &str) -> Value {
     let answer = Http::get(server, &format!("/api/v1{path}")).send().await;
     assert_eq!(answer.status, 200, "{path}: {answer:?}");
     answer.json()
 }
 
-/// A player's reports, the newest first.
+/// Returns a player's reports, newest first.
 async fn reports_of(server: &Server, player: &str) -> Vec<Value> {
     get(server, &format!("/players/{player}/battles")).await["data"]
         .as_array()
@@ -35,7 +35,7 @@ async fn reports_of(server: &Server, player: &str) -> Vec<Value> {
         .clone()
 }
 
-/// A player's only report; a database has it a moment after the pairing.
+/// Waits for a player's only report. A database receives it shortly after the match.
 async fn only_report(server: &Server, player: &str) -> Value {
     let look = || async { reports_of(server, player).await };
     let mut reports = eventually("a report", look, |reports| !reports.is_empty()).await;
@@ -43,7 +43,7 @@ async fn only_report(server: &Server, player: &str) -> Value {
     reports.remove(0)
 }
 
-/// The whole report of a player's last battle, once a node knows its messages.
+/// Waits until the report of a player's last battle has its messages, and returns it in full.
 async fn last_report(server: &Server, player: &str) -> Value {
     let look = || async {
         let last = reports_of(server, player).await.first()?.clone();
@@ -54,16 +54,16 @@ async fn last_report(server: &Server, player: &str) -> Value {
         let messages = report.as_ref().and_then(|report| report["battle_messages"].as_array());
         messages.is_some_and(|messages| !messages.is_empty())
     };
-    eventually("a report with messages", look, has_messages).await.expect("waited for")
+    eventually("a report with messages", look, has_messages).await.expect("the report was found")
 }
 
-/// What a player's battles came to; null before the first.
+/// Returns a player's statistics, or null before their first battle.
 async fn stats(server: &Server, player: &str) -> Value {
     let answer = Http::get(server, &format!("/api/v1/players/{player}/stats")).send().await;
     if answer.status == 404 { Value::Null } else { answer.json() }
 }
 
-/// This player gives up, and the other one chooses: the end is recorded when this returns.
+/// Ends a battle: `loser` surrenders and `winner` chooses. The end is recorded by the time this returns.
 pub(crate) async fn surrender(loser: &Fighter, winner: &Fighter) {
     loser.submit(&loser.surrender()).await;
     winner.attack().await;
@@ -75,15 +75,15 @@ fn counts(stats: &Value) -> [Option<u64>; 4] {
     ["total_battles", "wins", "losses", "draws"].map(|key| stats[key].as_u64())
 }
 
-/// The report of a battle tells its whole story: dense numbers, the end, and deltas that lead to the
-/// final state.
+/// Asserts that a report is complete: contiguous sequence numbers, the end message, and deltas that lead to the final
+/// state.
 fn assert_whole_story(report: &Value) {
     let messages = report["battle_messages"].as_array().expect("a list");
     let mut state = json!({});
     for (number, message) in messages.iter().enumerate() {
         assert_eq!(message["sequenceId"], number, "{message}");
         if let Some(delta) = message.get("stateDelta") {
-            patch::apply(&mut state, delta).expect("a delta fits");
+            patch::apply(&mut state, delta).expect("the delta applies");
         }
     }
     assert_eq!(messages.last().expect("some")["type"], "BATTLE_END");
@@ -106,7 +106,7 @@ async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
     assert_eq!((&row["end_reason"], &row["winner_id"]), (&json!("disconnect"), &Value::Null));
     assert_eq!(row["metadata"], json!({"battleId": duel.room}));
     assert_eq!(stats(&server, a).await, Value::Null);
-    assert_eq!(get(&server, "/statistics").await["total_battles"], 0, "it isn't over");
+    assert_eq!(get(&server, "/statistics").await["total_battles"], 0, "the battle has not ended");
 
     duel.ready().await;
     duel.attack_once(-1).await;
@@ -114,7 +114,7 @@ async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
     let report = get(&server, &format!("/battles/{id}")).await;
     let story = messages(&duel.b.client);
     let told: Vec<_> = report["battle_messages"].as_array().expect("a list").clone();
-    assert_eq!(told.len(), story.len(), "as many messages as the players got");
+    assert_eq!(told.len(), story.len(), "as many messages as the players received");
     for (told, heard) in told.iter().zip(&story) {
         assert_eq!((&told["type"], &told["data"]), (&json!(heard.kind), &heard.data));
     }
@@ -133,7 +133,7 @@ async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
     assert_eq!(counts(&stats(&server, b).await), [1, 1, 0, 0].map(Some));
     let list = get(&server, "/battles").await;
     assert_eq!((&list["total"], &list["has_more"]), (&json!(1), &json!(false)));
-    assert_eq!(list["data"], json!([report]), "the list has whole records");
+    assert_eq!(list["data"], json!([report]), "the list has full records");
     let seen = reports_of(&server, a).await.remove(0);
     assert_eq!(
         (&seen["is_winner"], &seen["battle_result"]),
@@ -151,7 +151,7 @@ async fn a_battle_is_reported_from_its_pairing_to_its_end(kept: Kept) {
 
 async fn a_battle_without_messages_is_reported_too(kept: Kept) {
     let server = kept.by(Server::with("DISCONNECT_GRACE_PERIOD_TTL", "0")).start().await;
-    // Nobody is ready, and one goes.
+    // Neither player is ready, and one disconnects.
     let duel = Duel::paired(&server).await;
     let (a, b) = (duel.a.id.clone(), duel.b.id.clone());
     drop(duel.a);
@@ -160,7 +160,7 @@ async fn a_battle_without_messages_is_reported_too(kept: Kept) {
     let seen = eventually("a closed report", ended, |seen| !seen["ended_at"].is_null()).await;
     assert_eq!(seen["opponent_id"], json!(a));
     let [one, other] = [stats(&server, &a).await, stats(&server, &b).await];
-    assert_eq!(counts(&one)[0], counts(&other)[0], "it counts for both or for nobody");
+    assert_eq!(counts(&one)[0], counts(&other)[0], "it counts for both players or neither");
 }
 
 async fn reports_can_be_switched_off(kept: Kept) {

@@ -1,6 +1,6 @@
-//! REST as clients use it: guests, names, CORS, and what comes back for nonsense (contract 1).
+//! The REST API as clients use it: guests, names, CORS and responses to invalid requests (contract 1).
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
 use hyper::{Method, StatusCode};
 use serde_json::{Value, json};
@@ -38,14 +38,14 @@ async fn a_guest_is_made_without_asking_anything(kept: Kept) {
         .as_str()
         .unwrap()
         .strip_prefix("游客-")
-        .expect("a guest's name begins so");
+        .expect("a guest's name has this prefix");
     assert!(
         !moment.is_empty() && moment.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit()),
         "{data}"
     );
     assert_eq!(data["isGuest"], true);
     assert_eq!(data["message"], "游客模式无需认证，可直接使用所有功能");
-    assert_ne!(guest(&server).await, guest(&server).await, "each guest is another one");
+    assert_ne!(guest(&server).await, guest(&server).await, "each guest gets a new id");
 }
 
 async fn a_guest_can_be_looked_up_and_nobody_else(kept: Kept) {
@@ -61,7 +61,7 @@ async fn a_guest_can_be_looked_up_and_nobody_else(kept: Kept) {
         (&json!(true), &made["playerId"], &made["playerName"])
     );
     assert_eq!((&data["isRegistered"], &data["requiresAuth"]), (&json!(false), &json!(false)));
-    assert_eq!(data.get("email"), Some(&Value::Null), "a guest's e-mail is null, not missing");
+    assert_eq!(data.get("email"), Some(&Value::Null), "a guest's email is null, not missing");
     assert!(data["createdAt"].as_str().unwrap().contains('T'), "{data}");
 
     let answer = Http::get(&server, &format!("{CHECK}{NOBODY}")).send().await;
@@ -113,7 +113,7 @@ async fn a_bad_rename_says_which_rule_it_breaks(kept: Kept) {
     for (body, status, code, message) in rows {
         Http::put(&server, RENAME).json(&body).send().await.assert_error(status, code, message);
     }
-    // Without a body there is nothing to take the player from; a query gets past the guard.
+    // Without a body there is no player id. An id in the query string passes that check.
     Http::put(&server, RENAME).send().await.assert_error(400, "PLAYER_ID_MISSING", None);
     Http::put(&server, &format!("{RENAME}?playerId={id}")).send().await.assert_error(
         400,
@@ -174,7 +174,7 @@ async fn nonsense_gets_a_status_that_says_so() {
         let answer = Http::put(&server, RENAME).text(body.to_owned()).send().await;
         assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{body:?}");
     }
-    // Well-formed JSON that is no object is like an empty one.
+    // Valid JSON that is not an object is treated like an empty object.
     for body in ["5", "null", "[]", "\"x\""] {
         let answer = Http::put(&server, RENAME).text(body.to_owned()).send().await;
         assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{body:?}");
@@ -190,7 +190,8 @@ async fn a_body_beyond_the_limit_is_refused_and_one_below_it_is_read() {
         |padding: usize| json!({"playerId": id, "name": "Ann", "padding": "x".repeat(padding)});
     let answer = Http::put(&server, RENAME).json(&body(900_000)).send().await;
     assert_eq!(answer.status, StatusCode::OK);
-    // The server need not read it all: an answer or a cut connection, but never a success.
+    // The server need not read the whole body. It may respond with an error or close the connection, but must not
+    // succeed.
     if let Ok(answer) = Http::put(&server, RENAME).json(&body(11_000_000)).exchange().await {
         assert_eq!(answer.status, StatusCode::PAYLOAD_TOO_LARGE);
     }

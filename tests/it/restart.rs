@@ -1,5 +1,5 @@
-//! A node that loses power and comes back on the same folder goes on where it stopped; one that is
-//! told to stop does so in good order.
+//! A node that is killed and restarted on the same directory resumes where it stopped. A node that is asked to stop
+//! shuts down cleanly.
 
 use std::time::Duration;
 
@@ -40,11 +40,11 @@ async fn a_place_in_the_queue_survives_kill_9_and_waits_for_its_session() {
     assert_eq!(
         second.client.ok("getServerState", &[]).await["matchmakingQueue"],
         2,
-        "the place is kept"
+        "the ticket survived"
     );
     assert!(
         second.client.events("matchSuccess").is_empty(),
-        "but never paired while its session is away"
+        "the ticket is not matched while its session is disconnected"
     );
     first.reconnect(&server).await;
     first.join().await;
@@ -53,7 +53,7 @@ async fn a_place_in_the_queue_survives_kill_9_and_waits_for_its_session() {
     assert_eq!(
         first.state().await["players"][0]["id"],
         json!(first.id),
-        "the older entry is player A"
+        "the older ticket is player A"
     );
 }
 
@@ -69,7 +69,7 @@ async fn a_room_that_waits_for_ready_survives_kill_9() {
     duel.b.reconnect(&server).await;
     assert_eq!(duel.b.state().await, before);
     duel.b.client.ok("ready", &[]).await;
-    assert_eq!(duel.a.message("BATTLE_START").await.sequence, 0, "A's ready was kept");
+    assert_eq!(duel.a.message("BATTLE_START").await.sequence, 0, "A's ready survived");
     duel.b.message("TURN_ACTION").await;
     duel.attack_once(1).await;
 }
@@ -81,7 +81,7 @@ async fn a_running_battle_survives_kill_9_again_and_again_and_is_played_to_its_e
     let mut last = duel.attack_once(-1).await;
     let mut told: [Vec<Message>; 2] = [messages(&duel.a.client), messages(&duel.b.client)];
     for round in 0..3 {
-        // An acknowledged choice is committed: it need not be made again after the crash.
+        // An acknowledged choice is committed, so it need not be repeated after the crash.
         duel.a.attack().await;
         let before = [duel.a.state().await, duel.b.state().await];
         server.kill9();
@@ -94,7 +94,7 @@ async fn a_running_battle_survives_kill_9_again_and_again_and_is_played_to_its_e
         duel.b.attack().await;
         let turn_end = duel.a.message_after(last, "TURN_END").await;
         let first = messages(&duel.a.client)[0].sequence;
-        assert_eq!(first, last + 1, "numbers go on where they stopped");
+        assert_eq!(first, last + 1, "sequence numbers continue where they stopped");
         last = duel.a.wait_until_asked(turn_end.sequence).await;
         duel.b.wait_until_asked(turn_end.sequence).await;
         duel.a.assert_in_step().await;
@@ -128,13 +128,13 @@ async fn the_clock_takes_nothing_for_the_time_the_node_was_down() {
     };
     let before = left(&duel.a).await;
     server.kill9();
-    // Down for longer than may be lost.
+    // Stay down for longer than the tolerance below.
     tokio::time::sleep(Duration::from_secs(3)).await;
     server.restart().await;
     duel.a.reconnect(&server).await;
     let after = left(&duel.a).await;
-    // The log knows the time of its last entry; what passed between that and the end is given back.
-    assert!(after.0 <= 10.0 && after.1 <= 1500.0, "nobody gains a turn: {before:?} {after:?}");
+    // The Raft log only has the time of its last entry, so the time between that and the crash is refunded.
+    assert!(after.0 <= 10.0 && after.1 <= 1500.0, "no clock exceeds its limit: {before:?} {after:?}");
     assert!(before.1 - after.1 < 3.0, "an outage costs no player time: {before:?} {after:?}");
     duel.b.reconnect(&server).await;
 }
@@ -157,7 +157,7 @@ async fn an_ended_battle_stays_ended_after_kill_9() {
     let b = Fighter { client: Dial::player(&server, &b.id).session(&b.session).open().await, ..b };
     let a = Fighter { client, ..a };
     let next = Duel::pair(a, b).await;
-    assert_ne!(next.room, duel.room, "a room's id is never used again");
+    assert_ne!(next.room, duel.room, "a room id is never reused");
 }
 
 #[tokio::test]

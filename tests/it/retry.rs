@@ -1,5 +1,5 @@
-//! Retries with a `requestId` or an `Idempotency-Key`: whoever repeats a request gets the answer of
-//! the first time, and it happens once (contract 3.3, *New in our server*).
+//! Retries with a `requestId` or an `Idempotency-Key`. A repeated request gets the original reply and is applied once
+//! (contract 3.3, *New in our server*).
 
 use serde_json::json;
 
@@ -16,12 +16,12 @@ async fn a_retried_join_is_applied_once() {
     assert_eq!(
         fighter.client.ok("joinMatchmaking", &join).await,
         json!({"status": "QUEUED"}),
-        "the same answer"
+        "the original reply"
     );
     assert_eq!(
         fighter.client.ok("getServerState", &[]).await["matchmakingQueue"],
         0,
-        "and nothing happened"
+        "the retry had no effect"
     );
     let again = [fighter.team.clone(), json!({"requestId": "join-2"})];
     fighter.client.ok("joinMatchmaking", &again).await;
@@ -56,10 +56,10 @@ async fn a_retried_choice_is_answered_as_before_and_is_no_choice_of_the_next_tur
     assert_eq!(
         duel.a.client.ok("submitPlayerSelection", &submit).await,
         accepted,
-        "also when the turn is over"
+        "also after the turn has ended"
     );
     let timer = duel.a.client.ok("getPlayerTimerState", &[json!({"playerId": duel.a.id})]).await;
-    assert_eq!(timer["state"], "running", "nothing was chosen for this turn");
+    assert_eq!(timer["state"], "running", "no choice was made for this turn");
     assert!(messages(&duel.a.client).iter().filter(|m| m.kind == "TURN_START").count() == 1);
 }
 

@@ -1,4 +1,4 @@
-//! Several sessions of a player, and several sockets of a session (contract 3.8, row 25).
+//! Multiple sessions per player, and multiple sockets per session (contract 3.8, row 25).
 
 use serde_json::json;
 
@@ -32,7 +32,7 @@ async fn one_player_can_fight_two_battles_in_two_sessions() {
     first.ready().await;
     second.ready().await;
     first.attack_once(-1).await;
-    assert_eq!(second.a.state().await["currentTurn"], 0, "the other battle stands still");
+    assert_eq!(second.a.state().await["currentTurn"], 0, "the other battle is unaffected");
     second.attack_once(-1).await;
     first.a.submit(&first.a.surrender()).await;
     first.b.attack().await;
@@ -51,7 +51,7 @@ async fn a_newer_socket_of_a_session_takes_over_and_the_older_ones_close_harms_n
     let state = newer.resume().await;
     assert_eq!(state["status"], "On", "the newer socket is in the battle");
     let older = std::mem::replace(&mut duel.a.client, newer);
-    assert!(!older.is_closed(), "the older socket is not closed by this");
+    assert!(!older.is_closed(), "the older socket stays open");
     older.settle().await;
     let told = older.events("battleEvent").len();
 

@@ -1,9 +1,9 @@
-//! The command line and the settings, as an operator meets them.
+//! The command line and settings, from an operator's point of view.
 
 use crate::harness::process::{Options, run_to_end};
 use crate::harness::{DEADLINE, Http, Server, guest};
 
-/// Settings that an operator must find in `--help`, by their names in the environment.
+/// Settings that `--help` must list, by environment variable name.
 const SETTINGS: &[&str] = &[
     "PORT",
     "CORS_ORIGIN",
@@ -141,7 +141,7 @@ async fn a_secret_is_never_shown() {
 
 #[tokio::test]
 async fn a_flag_wins_over_the_environment_and_that_over_the_file() {
-    let folder = tempfile::tempdir().expect("make a temporary folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let file = folder.path().join("serverv2.toml");
     std::fs::write(
         &file,
@@ -165,7 +165,7 @@ async fn a_flag_wins_over_the_environment_and_that_over_the_file() {
 
 #[tokio::test]
 async fn a_mistake_in_the_file_is_refused() {
-    let folder = tempfile::tempdir().expect("make a temporary folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let file = folder.path().join("serverv2.toml");
     for text in ["turn_time_limt = 7", "port = \"x\"", "port = ["] {
         std::fs::write(&file, text).unwrap();
@@ -178,9 +178,9 @@ async fn a_mistake_in_the_file_is_refused() {
 #[tokio::test]
 async fn two_servers_do_not_share_a_folder() {
     let server = Server::start().await;
-    let folder = server.folder().to_str().expect("a readable path").to_owned();
+    let folder = server.folder().to_str().expect("the path is valid UTF-8").to_owned();
     let second = run_to_end(&["dev", "--port", "0", "--data-dir", &folder], &[]).await;
-    assert!(!second.status.success(), "the second one must not start");
+    assert!(!second.status.success(), "the second server must not start");
     guest(&server).await;
 }
 
@@ -218,24 +218,24 @@ async fn an_environment_as_platforms_and_env_files_make_it_starts_a_server_that_
     ] {
         assert!(server.says(said), "{said}: {}", server.log().tail());
     }
-    assert!(!server.says("tell nobody"), "a secret is never shown");
+    assert!(!server.says("tell nobody"), "a secret is never logged");
     let duel = crate::harness::Duel::paired(&server).await;
     assert_eq!(duel.a.client.ok("getTimerConfig", &[]).await["turnTimeLimit"], 45);
 }
 
 #[tokio::test]
 async fn a_service_manager_is_told_when_the_server_listens_serves_and_stops() {
-    let folder = tempfile::tempdir().expect("make a folder");
+    let folder = tempfile::tempdir().expect("create a directory");
     let path = folder.path().join("notify");
     let socket = tokio::net::UnixDatagram::bind(&path).expect("listen");
-    let options = Server::with("NOTIFY_SOCKET", path.to_str().expect("a plain path"));
+    let options = Server::with("NOTIFY_SOCKET", path.to_str().expect("the path is valid UTF-8"));
     let mut server = options.env("WATCHDOG_USEC", "600000").start().await;
     let mut told = String::new();
     let mut hear = async |wanted: &str| {
         while !told.contains(wanted) {
             let mut message = [0; 1_024];
             let heard = tokio::time::timeout(DEADLINE, socket.recv(&mut message)).await;
-            let length = heard.expect("it is told in time").expect("it is told");
+            let length = heard.expect("a notification arrives in time").expect("receive the notification");
             told += &String::from_utf8_lossy(&message[..length]);
         }
     };
@@ -255,18 +255,18 @@ async fn settings_are_checked_and_printed_without_starting_anything() {
     assert_eq!(bad.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&bad.stderr).contains("PORT is \"x\""));
     let printed = check(&["config", "print", "--given", "--dev", "--json"]).await;
-    let printed: serde_json::Value = serde_json::from_slice(&printed.stdout).expect("it is JSON");
+    let printed: serde_json::Value = serde_json::from_slice(&printed.stdout).expect("valid JSON");
     let secret = serde_json::json!({"name": "JWT_SECRET", "value": "(hidden)", "from": "from the environment"});
     assert!(printed.as_array().expect("a list").contains(&secret), "{printed}");
 }
 
 #[tokio::test]
 async fn shells_and_man_are_told_of_every_command() {
-    let folder = tempfile::tempdir().expect("make a folder");
+    let folder = tempfile::tempdir().expect("create a directory");
     let to = folder.path().join("man");
-    let man = run_to_end(&["man", "--to", to.to_str().expect("a plain path")], &[]).await;
+    let man = run_to_end(&["man", "--to", to.to_str().expect("the path is valid UTF-8")], &[]).await;
     assert!(man.status.success());
-    let page = std::fs::read_to_string(to.join("serverv2-room-close.1")).expect("it is there");
+    let page = std::fs::read_to_string(to.join("serverv2-room-close.1")).expect("the man page exists");
     assert!(page.contains("without a winner"), "{page}");
     for shell in ["bash", "zsh", "fish"] {
         let script = run_to_end(&["completions", shell], &[]).await;

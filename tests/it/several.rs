@@ -1,4 +1,4 @@
-//! `serverv2 dev --nodes 3`: a cluster on one machine, for whoever wants to see one.
+//! `serverv2 dev --nodes 3`: a local cluster on one host, for trying out cluster mode.
 
 use std::net::SocketAddr;
 
@@ -12,12 +12,12 @@ async fn three() -> Server {
     Options::default().arg("--nodes").arg("3").start().await
 }
 
-/// Where its nodes serve, and as which processes.
+/// Returns each node's address and pid.
 fn nodes(server: &Server) -> Vec<(SocketAddr, u32)> {
-    let nodes = server.ready()["nodes"].as_array().expect("it says where its nodes are");
+    let nodes = server.ready()["nodes"].as_array().expect("the ready line lists the nodes");
     let node = |node: &Value| {
         let pid = node["pid"].as_u64().and_then(|pid| pid.try_into().ok());
-        (address_of(&node["http"]), pid.expect("a node is a process"))
+        (address_of(&node["http"]), pid.expect("each node has a pid"))
     };
     nodes.iter().map(node).collect()
 }
@@ -32,7 +32,7 @@ async fn nobody_serves(addresses: &[(SocketAddr, u32)]) {
         }
         serving
     };
-    eventually("end of all nodes", serving, Vec::is_empty).await;
+    eventually("all nodes to exit", serving, Vec::is_empty).await;
 }
 
 #[tokio::test]
@@ -58,7 +58,7 @@ async fn a_node_that_is_killed_is_started_again_while_the_others_go_on() {
     signal("KILL", pid);
     duel.attack_once(-1).await;
     let again = || async { server.says("node 2 is ready again") };
-    eventually("the second life of node 2", again, |again| *again).await;
+    eventually("node 2 to restart", again, |again| *again).await;
     assert!(server.terminate().await.success());
 }
 
@@ -75,7 +75,7 @@ async fn its_nodes_end_with_it_even_when_it_is_killed_and_come_back_with_all_the
     waiting.join().await;
     let other = Fighter::new(&server, 1).await;
     other.join().await;
-    assert_eq!(waiting.matched().await, other.matched().await, "the place in the queue was kept");
+    assert_eq!(waiting.matched().await, other.matched().await, "the ticket survived");
 }
 
 #[tokio::test]
@@ -85,7 +85,7 @@ async fn a_node_that_cannot_start_ends_them_all() {
     let output = run_to_end(&["dev", "--nodes", "2", "--port", &port], &[]).await;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(1), "{text}");
-    // The next port may be taken, too: by a server of another test.
+    // The next port may also be in use, by another test's server.
     assert!(text.contains("ended before it was ready") && text.contains(&port), "{text}");
 }
 

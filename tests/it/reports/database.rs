@@ -1,5 +1,5 @@
-//! Reports in a database: what is away when a battle ends, who dies between the database and the log, and
-//! what was there before.
+//! Reports in a database: an outage when a battle ends, a crash between the database write and the Raft log entry, and
+//! pre-existing rows.
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use crate::harness::process::Options;
 use crate::harness::{Duel, Fighter, Http, Server, eventually};
 use crate::metrics::scrape;
 
-/// Dies with the report written, and the log not knowing.
+/// Failpoint that pauses after a report is written to the database, before that is recorded in the Raft log.
 const WRITTEN: (&str, &str) = ("FAILPOINTS", "report-written=1*pause");
 const ANN: &str = "V1StGXR8_Z5jdHi6B-myT";
 const BOB: &str = "0aB1cD2eF3gH4iJ5kL6mN";
@@ -21,17 +21,17 @@ async fn gauge(server: &Server, name: &str) -> u64 {
     scrape(server).await.sum(name, &[]) as u64
 }
 
-/// Ended battles that are not written yet, as a node knows.
+/// Returns a node's count of ended battles whose reports are not written yet.
 async fn waiting(server: &Server) -> u64 {
     gauge(server, "serverv2_cluster_battle_reports_pending").await
 }
 
 async fn until_written(server: &Server) {
     let waiting = || waiting(server);
-    eventually("nothing that waits", waiting, |waiting| *waiting == 0).await;
+    eventually("no pending reports", waiting, |waiting| *waiting == 0).await;
 }
 
-/// Every report is there once, closed, and counted once for each of its players.
+/// Asserts that every report exists once, is closed, and is counted once for each of its players.
 fn assert_rows(database: &Database, battles: usize) {
     let closed = "select count(*) from battle_records where ended_at is not null";
     assert_eq!(database.sql(closed), battles.to_string());
@@ -47,7 +47,7 @@ async fn what_ends_while_the_database_is_away_is_written_when_it_is_back() {
     let server = database.used_by(Options::default()).start().await;
     let begun = Duel::started(&server).await;
     let id = only_report(&server, &begun.a.id).await["id"].as_str().expect("an id").to_owned();
-    // These begin and end without it.
+    // This pair's battle starts and ends during the outage.
     let (a, b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
 
     postgres.kill();
@@ -71,7 +71,7 @@ async fn what_ends_while_the_database_is_away_is_written_when_it_is_back() {
         assert_eq!(body["code"], "DATABASE_UNAVAILABLE", "{path}: {body}");
         assert!(body["error"].is_string() && body["message"].is_string(), "{body}");
     }
-    assert_eq!(waiting(&server).await, 2, "they wait in the log");
+    assert_eq!(waiting(&server).await, 2, "both reports are pending in the Raft log");
     let reachable = || async {
         let health = Http::get(&server, "/health").send().await.json();
         health["cluster"]["details"]["database"]["reachable"].clone()
@@ -116,7 +116,8 @@ async fn reports_outlive_the_node_that_waits_for_the_database() {
     assert_rows(&database, 1);
 }
 
-/// Waits until the database has this many ended battles: whoever wrote the last one stands still behind it.
+/// Waits until the database has this many ended battles. The node that wrote the last one is then paused at the
+/// failpoint.
 async fn until_in_database(database: &Database, battles: &str) {
     let ended = "select count(*) from battle_records where ended_at is not null";
     let ended = || async { database.sql(ended) };
@@ -136,7 +137,7 @@ async fn a_node_that_dies_before_the_log_knows_writes_and_counts_nothing_twice()
     server.change(WRITTEN.0, "");
     server.restart().await;
     until_written(&server).await;
-    assert_eq!(database.sql("select * from battle_records"), row, "it is not touched again");
+    assert_eq!(database.sql("select * from battle_records"), row, "the row is not written again");
     assert_rows(&database, 1);
     assert_reported_once(&[server], &duel.a.id, &duel.b.id).await;
 }
@@ -181,10 +182,10 @@ async fn a_report_that_the_database_refuses_keeps_no_other_back_and_is_written_i
     surrender(&other.a, &other.b).await;
     assert_reported_alike(&server, &other).await;
     let says = || async { server.says("constraint whim") };
-    eventually("a line that says why", says, |says| *says).await;
+    eventually("a log line with the reason", says, |says| *says).await;
     assert_eq!(waiting(&server).await, 1);
     database.sql("alter table battle_records drop constraint whim");
-    // A new process offers it at once.
+    // A restarted node retries immediately.
     server.kill9();
     server.restart().await;
     until_written(&server).await;
@@ -217,7 +218,7 @@ async fn rows_of_an_adopted_database_are_shown_as_they_are() {
     let of_ann = get(&server, &format!("/players/{ANN}/battles")).await;
     assert_eq!((&of_ann["total"], &of_ann["has_more"]), (&json!(2), &json!(false)));
     let row = of_ann["data"].as_array().expect("a list").iter().find(|row| row["id"] == FOUGHT);
-    let row = row.expect("it is in the list");
+    let row = row.expect("the report is in the list");
     assert_eq!((&row["opponent_id"], &row["is_winner"]), (&json!(BOB), &json!(true)));
     assert_eq!(counts(&stats(&server, ANN).await), [1, 1, 0, 0].map(Some));
     assert_eq!(stats(&server, BOB).await, Value::Null);
@@ -254,8 +255,8 @@ async fn a_row_left_open_is_closed_as_abandoned_and_none_whose_battle_runs() {
         from battle_records where ended_at is not null";
     let closed = || async { database.sql(left) };
     eventually("a closed row", closed, |row| row == "abandoned|timeout|t").await;
-    eventually("a battle that is older than that", runs, |rows| rows == "1").await;
-    // Another row that is left behind is closed by the next sweep, and the battle's is not.
+    eventually("the running battle to exceed the age limit", runs, |rows| rows == "1").await;
+    // The next sweep closes another stale row, but not the running battle's row.
     database.sql(&format!(
         "insert into battle_records (player_a_id, player_a_name, player_b_id, player_b_name, battle_result, \
          end_reason, started_at) values ('{ANN}', 'Ann', '{BOB}', 'Bob', 'abandoned', 'disconnect', \
@@ -267,5 +268,5 @@ async fn a_row_left_open_is_closed_as_abandoned_and_none_whose_battle_runs() {
     assert_eq!(database.sql(older), "1");
     surrender(&duel.a, &duel.b).await;
     assert_reported_alike(&server, &duel).await;
-    assert_eq!(stats(&server, BOB).await, Value::Null, "nobody has won or lost what was left");
+    assert_eq!(stats(&server, BOB).await, Value::Null, "an abandoned battle has no winner or loser");
 }

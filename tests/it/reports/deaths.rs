@@ -1,4 +1,4 @@
-//! Nodes that die at the moment of a battle's end, and one that missed it.
+//! Reports when nodes are killed as a battle ends, or miss the battle entirely.
 
 use std::collections::BTreeSet;
 
@@ -18,10 +18,10 @@ wherever_players_are_kept! {
     all_nodes_killed_at_the_end_count_the_battle_once_when_their_log_is_replayed
 }
 
-/// Renders nothing while a test lasts.
+/// Failpoint that blocks report rendering for the whole test.
 const NEVER: (&str, &str) = ("FAILPOINTS", "reports=sleep(600000)");
 
-/// Both have fought one battle, which B won, and every node says the same of it.
+/// Asserts that both players have exactly one battle, won by B, and that all running nodes report it identically.
 pub(super) async fn assert_reported_once(nodes: &[Server], a: &str, b: &str) {
     let mut told = BTreeSet::new();
     for node in nodes.iter().filter(|node| node.is_running()) {
@@ -34,7 +34,7 @@ pub(super) async fn assert_reported_once(nodes: &[Server], a: &str, b: &str) {
         let row = json!([report, stats(node, b).await, get(node, "/statistics").await]);
         told.insert(row.to_string());
     }
-    assert_eq!(told.len(), 1, "all nodes tell the same");
+    assert_eq!(told.len(), 1, "all nodes return the same data");
 }
 
 async fn one_node_killed_at_the_end_renders_the_report_after_its_restart(kept: Kept) {
@@ -43,7 +43,7 @@ async fn one_node_killed_at_the_end_renders_the_report_after_its_restart(kept: K
     surrender(&duel.a, &duel.b).await;
     if let Kept::InTheCluster = kept {
         let seen = reports_of(&server, &duel.a.id).await.remove(0);
-        assert_eq!(seen["battle_result"], "player_b_wins", "the log knows the result at once");
+        assert_eq!(seen["battle_result"], "player_b_wins", "the result is in the Raft log immediately");
     }
     server.kill9();
     server.change(NEVER.0, "");
@@ -57,7 +57,7 @@ async fn a_report_whose_home_is_killed_at_the_end_is_rendered_by_another_node(ke
         if at == 0 { options.env(NEVER.0, NEVER.1) } else { options }
     });
     let mut trio = start.await;
-    // The home is the node of A's socket.
+    // The coordinator is the node of A's socket.
     let a = Fighter::new(&trio.nodes[0], 0).await;
     let b = Fighter::new(&trio.nodes[1], 1).await;
     let duel = Duel::pair(a, b).await;
@@ -73,7 +73,7 @@ async fn a_leader_killed_at_the_end_costs_no_report(kept: Kept) {
     let mut trio =
         Trio::start_with(|_, options| kept.by(options).env("NODE_GONE_AFTER_MS", "1500")).await;
     let leader = trio.leader(0).await;
-    // It is the home, too.
+    // The leader is also the coordinator.
     let a = Fighter::new(&trio.nodes[leader], 0).await;
     let b = Fighter::new(&trio.nodes[(leader + 1) % 3], 1).await;
     let duel = Duel::pair(a, b).await;

@@ -1,4 +1,4 @@
-//! Lists of reports, and what is deleted from them.
+//! Listing of reports, and their deletion after the retention period.
 
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ wherever_players_are_kept! {
     old_reports_are_deleted_and_statistics_stay
 }
 
-/// Another battle of these two, which the first one loses.
+/// Plays another battle between the two players, which the first one loses.
 async fn again(a: Fighter, b: Fighter) -> (Fighter, Fighter) {
     let last = a.client.events("matchSuccess").len();
     a.join().await;
@@ -34,12 +34,12 @@ async fn lists_are_paged_newest_first(kept: Kept) {
     let server = kept.start().await;
     let (mut a, mut b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
     for _ in 0..5 {
-        // Sockets of their own: numbers of messages begin anew with each battle.
+        // Use new sockets, because sequence numbers restart with each battle.
         a.reconnect(&server).await;
         b.reconnect(&server).await;
         (a, b) = again(a, b).await;
     }
-    // A database is told of an end a moment later.
+    // A database receives the end of a battle with a short delay.
     let all = || async { reports_of(&server, &a.id).await };
     let are_closed =
         |rows: &Vec<Value>| rows.len() == 5 && rows.iter().all(|row| !row["ended_at"].is_null());
@@ -71,17 +71,17 @@ async fn old_reports_are_deleted_and_statistics_stay(kept: Kept) {
     let duel = Duel::started(&server).await;
     surrender(&duel.a, &duel.b).await;
     let id = only_report(&server, &duel.a.id).await["id"].clone();
-    // One that runs outlives its time.
+    // The report of a running battle is kept beyond the retention period.
     let running = Duel::started(&server).await;
     let none = || async { reports_of(&server, &duel.a.id).await.len() };
-    eventually("a deleted report", none, |reports| *reports == 0).await;
+    eventually("the report to be deleted", none, |reports| *reports == 0).await;
     let path = format!("/api/v1/battles/{}", id.as_str().expect("an id"));
     assert_eq!(crate::harness::Http::get(&server, &path).send().await.status, 404);
     assert_eq!(counts(&stats(&server, &duel.b.id).await), [1, 1, 0, 0].map(Some));
     assert_eq!(get(&server, "/battles").await["total"], 1);
     surrender(&running.a, &running.b).await;
     let total = || async { get(&server, "/battles").await["total"].clone() };
-    eventually("all deleted", total, |total| *total == 0).await;
+    eventually("all reports to be deleted", total, |total| *total == 0).await;
     assert_eq!(get(&server, "/statistics").await["total_battles"], 0);
     assert_eq!(counts(&stats(&server, &running.b.id).await), [1, 1, 0, 0].map(Some));
 }

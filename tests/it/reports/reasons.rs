@@ -1,4 +1,4 @@
-//! A report names the true end reason, also where the database column has no word for it.
+//! A report has the actual end reason, even if the database column has no value for it.
 
 use serde_json::json;
 
@@ -20,12 +20,12 @@ const RULES: &str = "export default {
 }";
 
 async fn the_word_of_the_rules_is_reported(kept: Kept) {
-    let pack = tempfile::tempdir().expect("a directory");
+    let pack = tempfile::tempdir().expect("create a directory");
     let manifest = r#"{"id": "short", "version": "1", "rules": "rules.js"}"#;
     for (name, text) in [("pack.json", manifest), ("rules.js", RULES)] {
-        std::fs::write(pack.path().join(name), text).expect("it is written");
+        std::fs::write(pack.path().join(name), text).expect("write the pack file");
     }
-    let options = Options::default().env("PACKS_DIR", pack.path().to_str().expect("a plain name"));
+    let options = Options::default().env("PACKS_DIR", pack.path().to_str().expect("the path is valid UTF-8"));
     let server = kept.by(options).start().await;
     let duel = Duel::started(&server).await;
     duel.a.submit(&json!("go")).await;
