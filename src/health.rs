@@ -1,5 +1,4 @@
-//! How this node is, for clients, balancers and operators: whether it can serve, how full it is, and what the cluster
-//! counts.
+//! This node's health, for clients, load balancers and operators: readiness, load and cluster statistics.
 
 pub(crate) mod backups;
 pub(crate) mod condition;

@@ -1,10 +1,9 @@
-//! The shell around the replicated core: sockets, HTTP, clocks, battle rules, configuration.
+//! The I/O shell around the replicated core: sockets, HTTP, clocks, battle rules and configuration.
 //!
-//! The core (`serverv2-machine`) decides every game fact inside the log; the shell turns what comes
-//! from outside into commands, and what the log says into answers. See `ARCHITECTURE.md`.
+//! The core (`serverv2-machine`) makes every game decision as it applies the Raft log. The shell turns external input
+//! into commands, and their results into responses. See `ARCHITECTURE.md`.
 //!
-//! The modules stand on each other like the steps of a staircase: `ARCHITECTURE.md` has their order, and `tests/stairs.rs`
-//! keeps it.
+//! The modules are layered: `ARCHITECTURE.md` lists their order, and `tests/stairs.rs` enforces it.
 
 mod access;
 pub mod addresses;

@@ -1,5 +1,6 @@
-//! docs/protocol/limits.md: how much is taken of what comes in, and what happens beyond that. Each row is made of the
-//! constant or the setting that decides it; `tests/it/limits.rs` reads the page, and tries what it says.
+//! Generates the tables of docs/protocol/limits.md: the limits on input, and what happens when one is exceeded. Each
+//! row is built from the constant or setting that defines the limit. `tests/it/limits.rs` reads the page and tests each
+//! row.
 
 use std::fs;
 use std::path::Path;
@@ -17,10 +18,10 @@ mod services;
 mod sockets;
 mod texts;
 
-/// One row: what is limited, how much of it is taken, what real users bring, and what happens to more.
+/// One row: what is limited, the maximum, typical usage, and what happens above the maximum.
 type Limit = (&'static str, Most, &'static str, &'static str);
 
-/// How much is taken.
+/// The maximum in a row.
 struct Most {
     text: String,
     setting: Option<&'static str>,
@@ -31,7 +32,7 @@ impl Most {
         Self { text, setting: None }
     }
 
-    /// Operators may change it; what is shown is the default.
+    /// Names the setting with which operators can change the limit. The value shown is its default.
     fn by(self, setting: &'static str) -> Self {
         Self { setting: Some(setting), ..self }
     }
@@ -67,14 +68,14 @@ fn time(time: Duration) -> Most {
     })
 }
 
-/// The default of `serverv2 run`.
+/// Returns a setting's default for `serverv2 run`.
 fn preset(setting: &'static str) -> u64 {
-    let found = SETTINGS.iter().find(|it| it.name == setting).expect("there is such a setting");
-    found.default.of(Mode::Run).and_then(|text| text.parse().ok()).expect("it is a number")
+    let found = SETTINGS.iter().find(|it| it.name == setting).expect("the setting exists");
+    found.default.of(Mode::Run).and_then(|text| text.parse().ok()).expect("the default is a number")
 }
 
 fn number(number: impl TryInto<u64>) -> u64 {
-    number.try_into().unwrap_or_else(|_| panic!("no limit is so large"))
+    number.try_into().unwrap_or_else(|_| panic!("the limit fits in a u64"))
 }
 
 fn grouped(number: u64) -> String {
@@ -88,7 +89,7 @@ fn table(rows: &[Limit]) -> String {
     let row = |(what, most, users, past): &Limit| {
         format!("| {} | {} | {} | {} |\n", cell(what), most.shown(), cell(users), cell(past))
     };
-    let head = "| What | At most | What users bring | Beyond it |\n|---|---|---|---|\n";
+    let head = "| What | At most | Typical usage | When exceeded |\n|---|---|---|---|\n";
     format!("{head}{}", rows.iter().map(row).collect::<String>())
 }
 
@@ -108,17 +109,17 @@ fn each_limit_is_on_its_page() {
     pages::check("protocol/limits.md", &parts);
 }
 
-/// Each bound of the machine is in a row, or is none of what comes in.
+/// Every bound of the state machine either has a row or is listed as unreachable by input.
 #[test]
 fn no_bound_of_the_cluster_is_left_out() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let read = |path: &Path| fs::read_to_string(path).expect("the source is there");
+    let read = |path: &Path| fs::read_to_string(path).expect("the source file exists");
     let bounds = read(&root.join("raft/machine/src/limits.rs"));
     let names =
         bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
     let names: Vec<&str> = names.collect();
-    assert!(names.len() > 50, "the bounds are where this test looks for them");
-    let rows = fs::read_dir(root.join("src/limits")).expect("the rows are there").flatten();
+    assert!(names.len() > 50, "the bounds are still defined in raft/machine/src/limits.rs");
+    let rows = fs::read_dir(root.join("src/limits")).expect("src/limits exists").flatten();
     let rows: String = rows.map(|file| read(&file.path())).collect();
     let is_named = |name: &&str| {
         rows.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').any(|word| word == *name)
@@ -126,9 +127,9 @@ fn no_bound_of_the_cluster_is_left_out() {
     let missing: Vec<_> = names.iter().filter(|name| !is_named(name)).collect();
     assert!(
         missing.is_empty(),
-        "these have no row in src/limits/. If no client, file or peer can reach one, src/limits/internal.rs says \
-         why: {missing:?}"
+        "these bounds have no row in src/limits/. If no client, file or peer can reach one, list it with the \
+         reason in src/limits/internal.rs: {missing:?}"
     );
     let stale = internal::BOUNDS.iter().filter(|(name, _)| !names.contains(name));
-    assert_eq!(stale.count(), 0, "src/limits/internal.rs names a bound that is gone");
+    assert_eq!(stale.count(), 0, "src/limits/internal.rs lists a bound that no longer exists");
 }

@@ -1,4 +1,5 @@
-//! Text that is polled in: what is none becomes U+FFFD, as at the existing server. The library would end the session.
+//! Replaces invalid UTF-8 in polling requests with U+FFFD, as the Node server does. The library would close the session
+//! instead.
 
 use axum::body::{Body, Bytes};
 use axum::extract::Request;
@@ -6,7 +7,7 @@ use axum::http::Method;
 use encoding_rs::UTF_8;
 use http_body_util::BodyExt;
 
-/// The request with a body that is text.
+/// Wraps the body of a polling request so that it is valid UTF-8.
 pub(super) async fn mended(request: Request) -> Request {
     if request.method() != Method::POST || !request.uri().path().starts_with("/socket.io") {
         return request;
@@ -16,7 +17,7 @@ pub(super) async fn mended(request: Request) -> Request {
         let mut mend = move |bytes: Bytes| {
             let most = decoder.max_utf8_buffer_length(bytes.len()).unwrap_or_default();
             let mut text = String::with_capacity(most);
-            // What a character needs of the next bytes is kept in there.
+            // The decoder keeps an incomplete character until the next chunk.
             let _ = decoder.decode_to_string(&bytes, &mut text, false);
             Bytes::from(text)
         };

@@ -1,11 +1,11 @@
-//! Checks waiting players' teams again after another pack was activated.
+//! Validates waiting players' teams again after another pack has been activated.
 //!
-//! The machine holds back every ticket that was checked for another pack. The node that has the ticket's session checks
-//! it again and proposes the verdict. That depends on the replicated state alone, so it survives a change of leader, and a
-//! verdict that was lost is proposed again.
+//! The state machine holds every ticket that was validated for another pack. The node that has the ticket's session
+//! validates it again and proposes the verdict. This depends only on replicated state, so it survives a leader change,
+//! and a lost verdict is proposed again.
 //!
-//! A private room needs no hold, because starting its battle checks all teams for the pack that it names. Here its
-//! players are only told early.
+//! A private room needs no hold, because starting its battle validates all teams against the pack in the command. This
+//! module only notifies its players early.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -26,14 +26,14 @@ use crate::events::{Event, Push};
 use crate::sockets::socket::LocalSocket;
 use crate::sockets::wire::{Envelope, Refusal};
 
-/// Shortest pause between two looks at the state.
+/// Minimum interval between checks of the state.
 const PAUSE: Duration = Duration::from_millis(50);
-/// Longest pause, after which a verdict that was not committed is proposed again.
+/// Maximum interval between checks, after which an uncommitted verdict is proposed again.
 const RETRY: Duration = Duration::from_secs(1);
-/// Verdicts that are proposed together. The remaining tickets wait for the next batch.
+/// Number of verdicts proposed together. The remaining tickets wait for the next batch.
 const BATCH: usize = 64;
 
-/// Runs until the dispatcher ends, whose progress wakes it.
+/// Runs until the dispatcher exits. The dispatcher's progress wakes it.
 pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u64>) {
     let mut rooms_checked_for = None;
     while let Some(gateway) = gateway.upgrade() {
@@ -51,13 +51,13 @@ pub(super) async fn run(gateway: Weak<Gateway>, mut delivered: watch::Receiver<u
     }
 }
 
-/// Tells a player why they no longer wait with their team.
+/// Notifies a player that their team was rejected, with the reason.
 pub(super) fn tell_refused(socket: &LocalSocket, reason: &str) {
     let refusal = Refusal::new(Event::JoinMatchmaking.error_code(), reason);
     socket.push(Push::MatchmakingError, &Envelope::<()>::Error(refusal));
 }
 
-/// A ticket that waits for its verdict.
+/// A ticket that is waiting for its verdict.
 struct HeldTicket {
     session: SessionKey,
     place: u64,
@@ -66,7 +66,8 @@ struct HeldTicket {
 }
 
 impl Gateway {
-    /// Decides the oldest held tickets of this node. Says whether any verdict was committed, so more may follow.
+    /// Validates this node's oldest held tickets. Returns whether any verdict was committed, in which case there may be
+    /// more.
     async fn recheck_tickets(self: &Arc<Self>) -> bool {
         let found = self.cluster.read(|machine, records| {
             let tickets = self.held_tickets(machine, records);
@@ -128,7 +129,7 @@ impl Gateway {
         Ok(Readmission { team: admitted.team, clocks, line, known })
     }
 
-    /// Checks the players of waiting rooms who are connected here, or nowhere.
+    /// Validates the players in waiting rooms who are connected to this node or to none.
     async fn recheck_rooms(&self) {
         let me = self.cluster.node();
         let players = self.cluster.read(|machine, _| {
@@ -142,7 +143,8 @@ impl Gateway {
         }
     }
 
-    /// If the room's rule set is gone or the player's team no longer passes, they are no longer ready, and are told why.
+    /// If the room's rule set no longer exists or the player's team is no longer valid, marks the player as not ready
+    /// and sends them the reason.
     pub(super) async fn recheck_player(&self, session: &SessionKey) {
         let look = || self.cluster.read(|machine, _| machine.party_of(session).cloned()).value;
         let Some(active) = self.active_pack().await else { return };
@@ -160,7 +162,7 @@ impl Gateway {
             }
         };
         let Err(refused) = checked else { return };
-        // The player may have brought another team while the rules were asked.
+        // The player may have submitted another team during validation.
         let now = look();
         if now.as_ref().and_then(|now| now.member(session)).map(ready_team)
             != Some(ready_team(member))
@@ -171,7 +173,7 @@ impl Gateway {
             let change = PartyChange::GetReady { team: None, rule_set };
             let command = ChangeParty { session: session.clone(), change };
             if let Err(error) = self.commit_seen(command.into()).await {
-                debug!(%error, "a player whose team no longer fits stays ready");
+                debug!(%error, "failed to clear the ready flag of a player whose team is no longer valid");
             }
         }
         if let Some(socket) = self.sessions.current(session) {

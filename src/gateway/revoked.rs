@@ -1,10 +1,10 @@
-//! Whoever is connected by a token that another service revokes is made to go.
+//! Disconnects clients whose token was revoked by another service.
 //!
-//! What this cluster revokes comes as an effect of the log, at once. What others put into Redis nobody tells: so
-//! the tokens of the sockets that are open here are looked up, all of them within [`ROUND`] and a moment, a page at a
-//! time and never faster than [`PAUSE`] allows, beside all requests. A socket whose token is found is dismissed at
-//! once, and the log is told, so that it holds at all nodes and without Redis. While Redis is away nobody is cut
-//! for it: the log alone decides then, as at the door.
+//! This cluster's own revocations arrive immediately as effects. Redis gives no notification of other services'
+//! revocations, so a background task looks up the tokens of all open sockets about every [`ROUND`], one page at a time
+//! with [`PAUSE`] in between. A socket whose token is found is dismissed immediately, and the revocation is proposed to
+//! the Raft log so that it holds on all nodes and without Redis. No socket is disconnected because Redis is down: as in
+//! the handshake, only the Raft log is consulted then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,12 +22,12 @@ use crate::sockets::counters::Cut;
 use crate::sockets::sessions::LocalSessions;
 use crate::system::random;
 
-/// From the beginning of one look at all tokens to that of the next.
+/// Interval between the starts of two scans of all tokens.
 const ROUND: Duration = Duration::from_secs(3);
-/// Between two pages: at most 10,000 tokens a second are asked for.
+/// Delay between pages, which limits lookups to 10,000 tokens per second.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Looks for as long as the dispatcher, whose progress `delivered` tells, is there.
+/// Runs until the dispatcher, whose progress `delivered` reports, exits.
 pub(super) async fn watch(
     cluster: Cluster,
     (sessions, blacklist): (Arc<LocalSessions>, Arc<Blacklist>),
@@ -36,7 +36,7 @@ pub(super) async fn watch(
     while delivered.has_changed().is_ok() {
         let next = Instant::now() + ROUND;
         let held = sessions.with_token(|_| true);
-        // Several sockets may be there by one token.
+        // Several sockets may use the same token.
         let tokens: BTreeMap<TokenId, u64> = held
             .iter()
             .filter_map(|socket| socket.token)
@@ -48,11 +48,11 @@ pub(super) async fn watch(
             let revoked = match blacklist.those_of(page).await {
                 Ok(revoked) => revoked,
                 Err(error) => {
-                    debug!(%error, "the tokens of open sockets could not be looked up");
+                    debug!(%error, "failed to look up the tokens of open sockets");
                     break;
                 }
             };
-            // First of all, and whatever becomes of the rest.
+            // Dismiss the sockets first, whether or not the proposals succeed.
             for token in &revoked {
                 dismiss(&sessions, *token);
             }
@@ -66,15 +66,15 @@ pub(super) async fn watch(
 
 fn dismiss(sessions: &LocalSessions, token: TokenId) {
     for socket in sessions.with_token(|held| held == token) {
-        info!(player.id = %socket.session.player, "another service has revoked a token in use");
+        info!(player.id = %socket.session.player, "another service revoked a token that is in use");
         socket.dismiss(Cut::Revoked);
     }
 }
 
-/// Until it is in the log the token is asked for at each door.
+/// Proposes the revocation. Until it is committed, every authentication depends on the Redis lookup.
 async fn tell(cluster: &Cluster, token: TokenId, expires_ms: u64) {
     let remaining_ms = expires_ms.saturating_sub(random::wall_ms()).max(1);
     if let Err(error) = cluster.propose(RevokeToken { token, remaining_ms }, None).await {
-        seldom!(warn, error; %error, "a revocation of another service is not in the log");
+        seldom!(warn, error; %error, "failed to commit another service's revocation to the Raft log");
     }
 }

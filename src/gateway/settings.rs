@@ -1,4 +1,4 @@
-//! What the gateway is given: by the operator, and to say who is let in.
+//! The gateway's settings and its dependencies for authentication.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,52 +12,53 @@ use crate::events::Event;
 use crate::records::Records;
 use crate::redis::blacklist::Blacklist;
 
-/// What the gateway can be told by settings.
+/// Settings of the gateway.
 #[derive(Clone, Debug)]
 pub struct GatewaySettings {
-    /// Time a player has to come back to a battle, milliseconds; 0 loses it at once.
+    /// Grace period in milliseconds for a player to reconnect to a battle. With 0, they lose immediately.
     pub grace_ms: u64,
-    /// Clock limits of battles whose older ticket joins here, for clients that know no rule sets.
+    /// Clock limits for clients that do not support rule sets. They apply to battles whose older ticket joined on this
+    /// node.
     pub clocks: Clocks,
-    /// Whether they count in every rule set: the operator has set them.
+    /// Whether the operator set these limits, in which case they override those of every rule set.
     pub clocks_count: bool,
-    /// Whether anybody may watch battles of matched players, and how much later than they.
+    /// The spectator delay for matchmaking battles, or `None` if they are not open to spectators.
     pub public_battles: Option<Duration>,
-    /// Events a client may send.
+    /// Rate limit for one socket.
     pub event_rate: EventRate,
-    /// What all sockets of a player may send, and his requests by REST with them.
+    /// Rate limit shared by all of a player's sockets and REST requests.
     pub player_rate: EventRate,
-    /// The same of an address.
+    /// Rate limit shared by all sockets and REST requests from one IP address.
     pub address_rate: EventRate,
-    /// What a player may send of single events.
+    /// Per-player rate limits for individual events.
     pub(crate) rates_of_events: Vec<(Event, EventRate)>,
-    /// Largest message or polling body, bytes.
+    /// Maximum size of a message or a polling body, in bytes.
     pub payload_bytes_max: usize,
-    /// Whether a guest, too, proves by token to be himself.
+    /// Whether guests must also authenticate with a token.
     pub guests_need_tokens: bool,
-    /// Proxies whose word on the client's address counts.
+    /// Proxies that are trusted to report the client's IP address.
     pub trusted_proxies: Vec<Network>,
-    /// Sockets that are open or whose goodbye is not in the log yet, as it may stay for as long as
-    /// there is no majority. Nobody else is let in then.
+    /// Maximum number of sockets that are open or whose close is not yet in the Raft log, as happens while there is no
+    /// quorum. New clients are refused at this limit.
     pub sockets_max: usize,
 }
 
 impl GatewaySettings {
-    /// The clocks of a rule set, or those that the operator has set for all.
+    /// Returns a rule set's clocks, with the operator's limits applied if they are set.
     pub(super) fn clocks_of(&self, own: Clocks) -> Clocks {
         let Clocks { turn_s, total_s, .. } = self.clocks;
         if self.clocks_count { Clocks { turn_s, total_s, ..own } } else { own }
     }
 }
 
-/// What says who is let in.
+/// The gateway's dependencies for authenticating clients.
 pub(crate) struct Door {
-    /// Reads tokens.
+    /// Keys for verifying tokens.
     pub(crate) tokens: Arc<TokenKeys>,
-    /// Knows accounts.
+    /// Account storage.
     pub(crate) records: Arc<dyn Records>,
-    /// Revocations of other services, where there is a Redis.
+    /// Revocations by other services, if Redis is configured.
     pub(crate) blacklist: Option<Arc<Blacklist>>,
-    /// Makes hashes of private rooms' passwords.
+    /// Key for hashing the passwords of private rooms.
     pub(crate) codes: Arc<CodeKey>,
 }

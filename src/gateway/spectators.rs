@@ -1,8 +1,8 @@
-//! Who may watch which battle, and how much he sees (contract 3.11).
+//! Decides who may watch which battle, and with which view (contract 3.11).
 //!
-//! With the built-in engine, members of a private room see everything of its battles, and anybody may see of a matched
-//! battle what both players know of each other. With scripted rules every spectator gets the rules' `spectator` view.
-//! Players see their own battle only from their seat.
+//! With the built-in engine, members of a private room see everything in its battles, and spectators of a matchmaking
+//! battle see what both players know about each other. With scripted rules, every spectator gets the rules' `spectator`
+//! view. Players can see their own battle only from their seat.
 
 use serde::Deserialize as _;
 use serverv2_machine::{Machine, PartyStage, RoomId, SessionKey};
@@ -16,7 +16,7 @@ use crate::sockets::wire::Status;
 const EVERYTHING: Sight = Sight { viewer: Viewer::Observer, delay_ms: 0 };
 
 impl Gateway {
-    /// `joinSpectateBattle`.
+    /// Handles `joinSpectateBattle`.
     pub(super) async fn watch_battle(&self, asked: Asked) {
         let room = asked.payload().get("battleRoomId").and_then(|id| RoomId::deserialize(id).ok());
         let sight = room.and_then(|room| Some((room, self.sight(room, &asked.socket.session)?)));
@@ -30,7 +30,7 @@ impl Gateway {
         }
     }
 
-    /// `leaveSpectateBattle`.
+    /// Handles `leaveSpectateBattle`.
     pub(super) fn watch_no_longer(&self, asked: Asked) {
         self.galleries.leave(&asked.socket.id);
         asked.responder.left_spectate();
@@ -46,7 +46,8 @@ impl Gateway {
     }
 }
 
-/// `public`: how battles of matched players are seen, if they are.
+/// Returns the view that this session may have of a battle. `public` is the view of matchmaking battles, if they are
+/// open to spectators.
 fn sight(
     machine: &Machine,
     id: RoomId,
@@ -64,7 +65,7 @@ fn sight(
     }
 }
 
-/// A private room fights: its spectators here watch without a word.
+/// Subscribes a private room's spectators on this node to its battle, without a request from them.
 pub(super) fn invite(
     galleries: &Galleries,
     sessions: &LocalSessions,

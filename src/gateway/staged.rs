@@ -1,5 +1,5 @@
-//! A websocket whose first words are spoken for its client: the library gets a stream on which everything that
-//! was settled before it is said once more, and its answers to that are kept from the client.
+//! A WebSocket stream that replays its client's first frames. The library reads again whatever was exchanged before it
+//! got the stream, and its replies to that are withheld from the client.
 
 use std::io;
 use std::pin::Pin;
@@ -9,34 +9,34 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use super::upgrade::{PROBED, Trial};
 
-/// The text `2`, a ping, in a server's frame.
+/// A server frame with the text `2`, a ping.
 const PING: &[u8] = &[0x81, 1, b'2'];
-/// The text `3`, a pong, in a client's frame; it is masked with zeros.
+/// A client frame with the text `3`, a pong, masked with zeros.
 const PONG: &[u8] = &[0x81, 0x81, 0, 0, 0, 0, b'3'];
 
-/// See the module's text.
+/// A stream that replays buffered client frames and drops one server frame.
 pub(super) struct Staged<S> {
     stream: S,
-    /// Read before anything that the client says from here on.
+    /// Bytes that are read before any new data from the client.
     said: Vec<u8>,
-    /// How much of it has been read.
+    /// Number of those bytes already read.
     read: usize,
-    /// A frame that is dropped, once, when the library writes it.
+    /// A frame that is dropped the first time the library writes it.
     dropped: Option<&'static [u8]>,
-    /// Nothing is read before that frame was written.
+    /// Whether reads block until that frame has been written.
     answers: bool,
     reader: Option<Waker>,
-    /// For as long as the websocket is open, its session can't get another.
+    /// Prevents the session from getting another WebSocket while this one is open.
     _trial: Option<Trial>,
 }
 
 impl<S> Staged<S> {
-    /// A new session's websocket: the library's first ping, which comes at once, is answered here.
+    /// Wraps the WebSocket of a new session. The library's immediate first ping is answered here.
     pub(super) fn opening(stream: S) -> Self {
         Self::new(stream, PONG.to_vec(), PING, true, None)
     }
 
-    /// A session's websocket to which its client has moved, saying this.
+    /// Wraps the WebSocket to which a session was upgraded, replaying the client's upgrade frames.
     pub(super) fn moved(stream: S, heard: Vec<u8>, trial: Trial) -> Self {
         Self::new(stream, heard, PROBED, false, Some(trial))
     }
@@ -78,8 +78,8 @@ impl<S: AsyncRead + Unpin> AsyncRead for Staged<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for Staged<S> {
-    /// The library writes a frame, or several, from its beginning on; before the one that is dropped it writes
-    /// at most the open packet, whose text can't look like a frame.
+    /// The library's writes start at a frame boundary. Before the dropped frame it writes at most the open packet,
+    /// whose text cannot look like a frame.
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -1,10 +1,10 @@
-//! Counts of the whole cluster (contract 3.5.1, `updateState`), from this node's own replica.
+//! Cluster-wide counts (contract 3.5.1, `updateState`), read from this node's replica.
 
 use serverv2_raft::Cluster;
 
 use crate::sockets::wire::ServerState;
 
-/// The counts as this node has applied them.
+/// Returns the counts as of this node's applied index.
 pub(super) fn server_state(cluster: &Cluster) -> ServerState {
     let counts = cluster.read(|machine, _| machine.counts()).value;
     ServerState {

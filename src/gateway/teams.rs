@@ -1,4 +1,4 @@
-//! Runs the gate for teams ([`gate::admit`]) against the active pack, without blocking the async threads.
+//! Validates teams ([`gate::admit`]) against the active pack, without blocking the async threads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,18 +12,19 @@ use crate::battle::engine::BattleEngine;
 use crate::battle::team::gate::{self, Admitted, Candidate, Purpose, Refused};
 use crate::system::random;
 
-/// How long a player may wait for the rules of a new cluster, and how often it is looked.
+/// How long a player waits for a new cluster's rules to be stored, and the polling interval.
 const STORED_PATIENCE: Duration = Duration::from_secs(3);
 const STORED_LOOK: Duration = Duration::from_millis(20);
 
-/// The pack that was active at one moment, with its engine. Commands name it, so the log knows what a team was checked for.
+/// The pack that was active at one moment, with its engine. Commands include it, so that the state machine knows which
+/// pack a team was validated for.
 pub(super) struct ActivePack {
     pub(super) pack: PackRef,
     pub(super) engine: Arc<dyn BattleEngine>,
 }
 
 impl ActivePack {
-    /// Checks a team. A studio's rules answer from another process, so they are asked on a blocking thread.
+    /// Validates a team. Scripted rules run in another process, so they are called on a blocking thread.
     pub(super) async fn admit(
         &self,
         candidate: Candidate,
@@ -42,7 +43,7 @@ impl ActivePack {
 }
 
 impl Gateway {
-    /// The pack with which new battles are played; `None` if there is none, or it can't be loaded here.
+    /// Returns the pack for new battles, or `None` if there is none or this node cannot load it.
     pub(super) async fn active_pack(&self) -> Option<ActivePack> {
         let pack = self.cluster.read(|machine, _| machine.active_pack().cloned()).value?;
         if pack.is_stored() {
@@ -57,7 +58,7 @@ impl Gateway {
         Some(ActivePack { pack, engine: engine? })
     }
 
-    /// Waits a little until the rules of a new cluster are in its log.
+    /// Waits briefly until a new cluster's rules are in its Raft log.
     async fn stored(&self, pack: &PackRef) {
         let is_whole =
             || self.cluster.read(|_, records| PacksView::of(records).is_whole(pack)).value;
@@ -67,7 +68,7 @@ impl Gateway {
         }
     }
 
-    /// The first of the newer forms of a command that every node can apply, else the oldest form.
+    /// Returns the first of the newer forms of a command that every node can apply, or else the oldest form.
     pub(super) fn newest_supported(
         &self,
         newer: impl IntoIterator<Item = Command>,
@@ -77,7 +78,7 @@ impl Gateway {
         newer.into_iter().find(|command| command.since_level() <= level).unwrap_or(oldest)
     }
 
-    /// The clocks of the battle that an admitted team will fight.
+    /// Returns the clocks for the battle of an admitted team.
     pub(super) fn clocks_for(&self, admitted: &Admitted) -> Clocks {
         match admitted.is_legacy {
             true => self.settings.clocks,

@@ -1,5 +1,5 @@
-//! Says when time has passed. The machine never waits: it tells its next deadline, and the leader's
-//! timekeeper proposes a `Tick` once log time has reached it. A follower's timekeeper is idle.
+//! Advances time in the state machine, which has no timers of its own. It reports its next deadline, and the leader
+//! proposes a `Tick` once log time reaches it. On a follower this task is idle.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use serverv2_raft::Cluster;
 use tokio::sync::watch;
 use tracing::debug;
 
-/// Longest sleep: a deadline may have appeared, or this node may have become the leader.
+/// Maximum sleep, because a deadline may have been added or this node may have become the leader.
 const LOOK_AGAIN: Duration = Duration::from_secs(1);
-/// Shortest pause between two ticks.
+/// Minimum interval between ticks.
 const TICK_PAUSE: Duration = Duration::from_millis(10);
 
-/// Runs until the dispatcher ends, whose progress wakes it when the state has changed.
+/// Runs until the dispatcher exits. The dispatcher's progress wakes it when the state changes.
 pub(crate) async fn keep_time(cluster: Cluster, mut delivered: watch::Receiver<u64>) {
     loop {
         let patience = if cluster.status().is_leader {
@@ -28,7 +28,7 @@ pub(crate) async fn keep_time(cluster: Cluster, mut delivered: watch::Receiver<u
         };
         if patience.is_zero() {
             if let Err(error) = cluster.propose(Tick, None).await {
-                debug!(%error, "a tick did not come through");
+                debug!(%error, "failed to commit a tick");
             }
             tokio::time::sleep(TICK_PAUSE).await;
             continue;
@@ -39,7 +39,7 @@ pub(crate) async fn keep_time(cluster: Cluster, mut delivered: watch::Receiver<u
                 if changed.is_err() {
                     return;
                 }
-                // Deadlines appear with entries; looking once a pause is enough.
+                // Any entry may add a deadline, but one check per interval is enough.
                 tokio::time::sleep(TICK_PAUSE).await;
             }
         }

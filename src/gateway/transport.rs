@@ -1,5 +1,5 @@
-//! Polling sessions are closed by what their clients would send to close them, and nobody new is let in while the node
-//! stops.
+//! Closes polling sessions by injecting the request that their client would send, and refuses new sessions while the
+//! node is stopping.
 
 use std::sync::Arc;
 
@@ -16,21 +16,21 @@ use tracing::debug;
 use super::Gateway;
 use crate::sockets::cutter::ToClose;
 
-/// An Engine.IO packet of the type *close*.
+/// An Engine.IO *close* packet.
 const CLOSE: &str = "1";
 
-/// Closes polling sessions by way of the service that serves them.
+/// Closes polling sessions through the service that serves them.
 pub(crate) async fn close_polling(mut waiting: ToClose, service: Router) {
     while let Some(session) = waiting.recv().await {
         let uri = format!("/socket.io/?EIO=4&transport=polling&sid={session}");
         let request = Request::post(uri).body(Body::from(CLOSE));
-        let request = request.expect("ids of the library are letters and digits, _ and -");
+        let request = request.expect("the library's session IDs contain only letters, digits, _ and -");
         let Ok(answer) = service.clone().oneshot(request).await;
         debug!(socket.id = session, status = %answer.status(), "closed a polling session");
     }
 }
 
-/// While the node stops, nobody new is let in: clients try again, and get to another one.
+/// Middleware that refuses new sessions while the node is stopping, so that clients retry and reach another node.
 pub(super) async fn refuse_newcomers(
     State(gateway): State<Arc<Gateway>>,
     request: Request,
@@ -46,7 +46,7 @@ pub(super) async fn refuse_newcomers(
     next.run(request).await
 }
 
-/// What a client is told that is to try again.
+/// Returns a 503 that asks the client to retry.
 pub(super) fn not_now() -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, [(RETRY_AFTER, "1")]).into_response()
 }

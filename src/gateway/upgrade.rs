@@ -1,6 +1,6 @@
-//! From polling to a websocket. The client opens one beside its polling, sends a probe over it, and moves once
-//! that is answered: it lets its last poll end, and says so. Until then nothing has changed for its session, and
-//! whatever happens to the websocket is the websocket's own affair.
+//! The upgrade from polling to a WebSocket. The client opens a WebSocket while it is still polling and sends a probe on
+//! it. When the probe is answered, it lets its last poll finish and sends the upgrade packet. Until then the session is
+//! unchanged, and a failure of the WebSocket does not affect it.
 
 use std::collections::HashMap;
 use std::io;
@@ -14,19 +14,19 @@ use tokio::sync::watch;
 use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 
-/// The text `3probe`, the answer to a probe, in a server's frame.
+/// A server frame with the text `3probe`, the reply to a probe.
 pub(super) const PROBED: &[u8] = b"\x81\x063probe";
-/// What the client says over the websocket, first and last.
+/// The client's probe and upgrade packets.
 const PROBE: &[u8] = b"2probe";
 const MOVED: &[u8] = b"5";
-/// How long a client that is about to move may have to wait for the end of a poll.
+/// Maximum time that an upgrading client waits for its poll to finish.
 const POLL_PATIENCE: Duration = Duration::from_millis(50);
 
-/// The sessions that poll or have a websocket beside it now. Bounded by the requests that are being served.
+/// The sessions that currently have a poll or an upgrading WebSocket. Bounded by the number of requests being served.
 #[derive(Default)]
 pub(super) struct Upgrades(Mutex<HashMap<String, Weak<Upgrade>>>);
 
-/// What the polls and the websocket of one session know of each other.
+/// State shared between the polls and the WebSocket of one session.
 pub(super) struct Upgrade {
     all: Arc<Upgrades>,
     sid: String,
@@ -54,7 +54,7 @@ impl Upgrades {
 impl Drop for Upgrade {
     fn drop(&mut self) {
         let mut all = self.all.0.lock();
-        // Another one may stand in its place.
+        // The entry may already belong to a newer one.
         if all.get(&self.sid).is_some_and(|upgrade| upgrade.strong_count() == 0) {
             all.remove(&self.sid);
         }
@@ -62,11 +62,11 @@ impl Drop for Upgrade {
 }
 
 impl Upgrade {
-    /// Waits until the client can't move before its poll ends.
+    /// Waits until the client's upgrade is blocked only by its pending poll.
     pub(super) async fn waits_for_polls(&self) {
         let mut probed = self.probed.subscribe();
         loop {
-            // The sender is in `self`.
+            // The sender is in `self`, so this cannot fail.
             let _ = probed.wait_for(|probed| *probed).await;
             tokio::time::sleep(POLL_PATIENCE).await;
             if *probed.borrow() {
@@ -76,11 +76,11 @@ impl Upgrade {
     }
 }
 
-/// A session's only websocket, until it is dropped.
+/// Guard that ensures a session has only one WebSocket, until it is dropped.
 pub(super) struct Trial(Arc<Upgrade>);
 
 impl Trial {
-    /// None if the session has one already.
+    /// Returns `None` if the session already has a WebSocket.
     pub(super) fn begin(upgrade: Arc<Upgrade>) -> Option<Self> {
         let has_one = upgrade.has_websocket.swap(true, Ordering::Relaxed);
         (!has_one).then(|| Self(upgrade))
@@ -94,7 +94,7 @@ impl Drop for Trial {
     }
 }
 
-/// Waits until the client has moved to this websocket; gives all that it said over it.
+/// Waits until the client has upgraded to this WebSocket, and returns all bytes received on it.
 pub(super) async fn moved<S>(stream: &mut S, trial: &Trial) -> io::Result<Vec<u8>>
 where
     S: AsyncRead + AsyncWrite + Unpin,
@@ -108,7 +108,7 @@ where
     Ok(heard)
 }
 
-/// Reads until a frame with this text stands in `heard` from there on; gives its end.
+/// Reads until the buffer contains a frame with this text at offset `from`, and returns the frame's end.
 async fn hear<S: AsyncRead + Unpin>(
     stream: &mut S,
     heard: &mut Vec<u8>,
@@ -121,7 +121,7 @@ async fn hear<S: AsyncRead + Unpin>(
             let begin = from + usize::try_from(rest.position()).map_err(io::Error::other)?;
             let is_text = header.is_final && header.opcode == OpCode::Data(Data::Text);
             if !is_text || length != text.len() as u64 {
-                return Err(io::Error::other("the client says something else"));
+                return Err(io::Error::other("unexpected frame during the upgrade"));
             }
             let end = begin + text.len();
             if let Some(payload) = heard.get(begin..end) {
@@ -130,7 +130,7 @@ async fn hear<S: AsyncRead + Unpin>(
                 return if is_it.eq(text.iter().copied()) {
                     Ok(end)
                 } else {
-                    Err(io::Error::other("the client says something else"))
+                    Err(io::Error::other("unexpected frame during the upgrade"))
                 };
             }
         }

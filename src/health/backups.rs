@@ -1,22 +1,22 @@
-//! When the last backup was made through this node: for whoever wants to be woken when that is long ago.
+//! The time of the last backup made through this node, for alerts on overdue backups.
 
 use std::fs;
 use std::path::Path;
 
 use crate::system::random;
 
-/// Says it in the data folder, so that it is known after a restart: seconds since 1970.
+/// File in the data directory that keeps the time across restarts, in seconds since the Unix epoch.
 const FILE: &str = "last-backup";
 
-/// A backup was read to its end.
+/// Records that a backup was streamed to its end.
 pub(crate) fn made(folder: &Path) {
     let seconds = (random::wall_ms() / 1_000).to_string();
     if let Err(error) = fs::write(folder.join(FILE), seconds) {
-        tracing::debug!(%error, "that a backup was made is not remembered");
+        tracing::debug!(%error, "failed to record the time of a backup");
     }
 }
 
-/// Seconds since 1970; `None` if there never was one.
+/// Returns the time of the last backup in seconds since the Unix epoch, or `None` if there has been none.
 pub(crate) fn last(folder: &Path) -> Option<u64> {
     fs::read_to_string(folder.join(FILE)).ok()?.trim().parse().ok()
 }

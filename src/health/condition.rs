@@ -1,4 +1,4 @@
-//! How a node is: what it tells the other nodes, the registry in Redis, and HAProxy.
+//! A node's health and load, as reported to other nodes, the registry in Redis and HAProxy.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -11,27 +11,27 @@ use super::LocalReadiness;
 use crate::sockets::sessions::LocalSessions;
 use crate::system::cpu::{self, Cpu};
 
-/// What one node says of itself is shorter, bytes.
+/// Maximum size of a node's status report, in bytes.
 const TOLD_BYTES_MAX: usize = 2_048;
-/// A processor that is always busy gets some work done all the same, percent.
+/// Minimum idle percentage assumed, because even a fully loaded CPU makes some progress.
 const IDLE_MIN: f64 = 5.0;
-/// An election is over sooner, also that of a leader that hangs, and between far nodes.
+/// Upper bound on the duration of an election, even after a hung leader or between distant nodes.
 const ELECTION_MAX: Duration = Duration::from_secs(3);
 
-/// Whether a node serves, as the registry names it (contract 7.1).
+/// A node's health, as the registry names it (contract 7.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
-    /// Yes.
+    /// The node is serving.
     Healthy,
-    /// Not now.
+    /// The node is temporarily unable to serve.
     Unhealthy,
-    /// Not any more.
+    /// The node is shutting down.
     Stopping,
 }
 
 impl Health {
-    /// Its name.
+    /// Returns the name used in the registry.
     pub fn name(self) -> &'static str {
         match self {
             Self::Healthy => "healthy",
@@ -41,48 +41,48 @@ impl Health {
     }
 }
 
-/// What does not change while an instance runs.
+/// The identity of an instance, fixed while it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Instance {
-    /// Its name.
+    /// The instance's name.
     pub id: String,
-    /// Where clients reach it.
+    /// The host to which clients connect.
     pub host: String,
-    /// Where clients reach it.
+    /// The port to which clients connect.
     pub port: u16,
 }
 
-/// How it is at a moment.
+/// A snapshot of a node's health and load.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Condition {
-    /// Whether it serves.
+    /// Whether the node is serving.
     pub health: Health,
-    /// Sockets that it holds.
+    /// Number of open sockets.
     pub connections: usize,
-    /// How many it may hold.
+    /// Maximum number of sockets.
     pub connections_max: usize,
-    /// Processor time that it takes, percent of all cores.
+    /// CPU usage, in percent of all cores.
     pub load: f64,
 }
 
 impl Condition {
-    /// Whether it takes one more client.
+    /// Returns whether the node can accept another client.
     pub(crate) fn takes_more(&self) -> bool {
         self.health == Health::Healthy && self.connections < self.connections_max
     }
 
-    /// What one more client costs, with so many on their way: his share of the room there, the dearer the less
-    /// the processor is idle. A node that is half idle gets half as many as one of the same size that has nothing
-    /// else to do.
+    /// Returns the cost of one more client, given `coming` clients that are about to connect: the resulting fraction of
+    /// the connection limit, divided by the idle CPU. A half-idle node therefore gets half as many clients as an idle
+    /// node of the same size.
     pub(crate) fn cost(&self, coming: usize) -> f64 {
         let share = self.connections.saturating_add(coming).saturating_add(1) as f64
             / self.connections_max.max(1) as f64;
         share / self.idle().max(IDLE_MIN)
     }
 
-    /// What is left of that of which less is left, connections or processor time: 1 to 100 percent, and 0 for a
-    /// node that takes nobody.
+    /// Returns the spare capacity in connections or CPU, whichever is lower, from 1 to 100 percent. Returns 0 if the
+    /// node accepts no clients.
     pub(crate) fn left(&self) -> u32 {
         if !self.takes_more() {
             return 0;
@@ -96,7 +96,7 @@ impl Condition {
     }
 }
 
-/// An instance and how it is.
+/// An instance with its health and load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Told {
     pub(crate) instance: Instance,
@@ -104,27 +104,27 @@ pub(crate) struct Told {
 }
 
 impl Told {
-    /// What another node says; `None`: nothing that is understood here.
+    /// Decodes another node's report. Returns `None` if it is not understood.
     pub(crate) fn decode(bytes: &[u8]) -> Option<Self> {
         (bytes.len() <= TOLD_BYTES_MAX).then(|| serde_json::from_slice(bytes).ok()).flatten()
     }
 }
 
-/// How this node is.
+/// Tracks this node's health and load.
 pub struct LocalCondition {
     instance: Instance,
     cluster: Cluster,
     readiness: Arc<LocalReadiness>,
     sessions: Arc<LocalSessions>,
     connections_max: usize,
-    // A lock: the look before belongs to the next one.
+    // Locked, because each sample is computed from the previous one.
     load: Mutex<(Cpu, f64)>,
-    /// When it was last found to be healthy.
+    /// The last time at which the node was found healthy.
     healthy_at: Mutex<Option<Instant>>,
 }
 
 impl LocalCondition {
-    /// Of a node that holds at most so many connections.
+    /// Creates the tracker for a node with this connection limit.
     pub(crate) fn new(
         instance: Instance,
         cluster: &Cluster,
@@ -143,12 +143,12 @@ impl LocalCondition {
         })
     }
 
-    /// Who it is.
+    /// Returns this node's identity.
     pub fn instance(&self) -> &Instance {
         &self.instance
     }
 
-    /// How it is now; the load as it was between the last two samples.
+    /// Returns the current condition. The load is that between the last two samples.
     pub fn now(&self) -> Condition {
         Condition {
             health: self.health(),
@@ -158,8 +158,8 @@ impl LocalCondition {
         }
     }
 
-    /// The same, but that who was healthy a moment ago still is: for those who ask all nodes, and would have none left
-    /// while these elect a leader.
+    /// Like [`Self::now`], but a node that was healthy a moment ago is still reported as healthy. This is for load
+    /// balancers, which would otherwise have no node left during an election.
     pub fn steady(&self) -> Condition {
         let now = self.now();
         let lately = |at: Instant| at.elapsed() < ELECTION_MAX;
@@ -185,15 +185,15 @@ impl LocalCondition {
         self.cluster.uncertainty().is_some_and(|age| age < MAJORITY_SILENT_MAX)
     }
 
-    /// Makes this process drain and end.
+    /// Makes this process drain and exit.
     pub(crate) fn leave(&self) {
-        tracing::info!("asked to drain");
+        tracing::info!("received a drain request");
         self.readiness.leave.cancel();
     }
 
-    /// What it says when another node asks.
+    /// Returns the encoded report for another node.
     pub(crate) fn answer(&self) -> Vec<u8> {
-        // Of texts and numbers only: it can't fail.
+        // Serialising strings and numbers cannot fail.
         serde_json::to_vec(&self.told()).unwrap_or_default()
     }
 
@@ -201,7 +201,7 @@ impl LocalCondition {
         Told { instance: self.instance.clone(), condition: self.now() }
     }
 
-    /// Measures the load since the last time, and looks how it is.
+    /// Samples the CPU load since the last call, and updates the health.
     pub(crate) fn sample(&self) {
         self.health();
         let mut load = self.load.lock();
@@ -217,7 +217,7 @@ fn cores() -> f64 {
 pub(crate) mod testing {
     use super::*;
 
-    /// A node of 100 places that is healthy.
+    /// Returns the condition of a healthy node with a limit of 100 connections.
     pub(crate) fn with(connections: usize, load: f64) -> Condition {
         Condition { health: Health::Healthy, connections, connections_max: 100, load }
     }
@@ -262,9 +262,9 @@ mod tests {
         assert_eq!(Told::decode(&[b' '; TOLD_BYTES_MAX + 1]), None);
         let text = String::from_utf8(bytes).unwrap();
         let newer = text.replacen('{', r#"{"more":[1],"#, 1);
-        assert!(Told::decode(newer.as_bytes()).is_some(), "a newer build may say more");
+        assert!(Told::decode(newer.as_bytes()).is_some(), "unknown fields from a newer build are ignored");
         let other = text.replace("healthy", "dreaming");
-        assert_eq!(Told::decode(other.as_bytes()), None, "and what is not known is not trusted");
+        assert_eq!(Told::decode(other.as_bytes()), None, "an unknown health value is rejected");
     }
 
     #[tokio::test]
@@ -272,7 +272,7 @@ mod tests {
         let node = Node::start(&[]).await;
         let (it, readiness) = (&node.app.condition, &node.app.readiness);
         let healths = || (it.now().health, it.steady().health);
-        // Ten times a second it is found again that it can serve: in between it can't.
+        // The readiness task marks the node ready again ten times per second, so retry until a check falls in between.
         let becomes = |healthy_at: Option<Instant>, wanted| {
             (0..20).any(|_| {
                 readiness.set_ready(false);

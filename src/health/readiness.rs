@@ -1,4 +1,4 @@
-//! Whether traffic should come to this node: a state that `/ready`, the registry and the balancers are told.
+//! This node's readiness for traffic, as reported to `/ready`, the registry and load balancers.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -8,21 +8,21 @@ use tokio_util::sync::CancellationToken;
 
 use super::Health;
 
-/// Whether traffic should come to this node.
+/// Whether this node should receive traffic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// Not yet: the log is being replayed, or no leader is known.
+    /// Not ready: the Raft log is being replayed, or no leader is known.
     Starting,
-    /// Yes.
+    /// Ready for traffic.
     Ready,
-    /// Not any more.
+    /// Shutting down.
     Draining,
-    /// Never again: the node was removed from its cluster.
+    /// The node was removed from its cluster and will never be ready again.
     Removed,
 }
 
 impl State {
-    /// As programs read it.
+    /// Returns the machine-readable name.
     pub fn name(self) -> &'static str {
         match self {
             Self::Starting => "starting",
@@ -33,15 +33,15 @@ impl State {
     }
 }
 
-/// This process's [`State`], since when, and how long the process has been serving.
+/// This process's [`State`], the time of its last change, and the uptime.
 pub struct LocalReadiness {
-    /// What the node says of its cluster while it can't serve.
+    /// The reasons that the node reports while it cannot serve.
     pub(crate) waiting: Waiting,
     state: watch::Sender<(State, SystemTime)>,
     started: (Instant, SystemTime),
-    /// Cancelled when an operator asks this process to drain and end.
+    /// Cancelled when an operator asks this process to drain and exit.
     pub(crate) leave: CancellationToken,
-    /// That it can't serve, so that one whose leaders come and go doesn't fill the log.
+    /// Rate-limits the log lines about being unready, so that frequent leader changes do not flood the logs.
     trouble: Lasting,
 }
 
@@ -49,7 +49,7 @@ impl Default for LocalReadiness {
     fn default() -> Self {
         let now = SystemTime::now();
         let trouble = Lasting::new();
-        // It begins with it.
+        // The node starts out unready.
         trouble.met(&"");
         Self {
             waiting: Waiting::default(),
@@ -62,22 +62,22 @@ impl Default for LocalReadiness {
 }
 
 impl LocalReadiness {
-    /// The state and when it began.
+    /// Returns the state and the time at which it was entered.
     pub fn now(&self) -> (State, SystemTime) {
         *self.state.borrow()
     }
 
-    /// Why the node can't serve yet, or now: a line for each reason, for people.
+    /// Returns the reasons why the node cannot serve, one human-readable line each.
     pub fn waits_for(&self) -> Vec<String> {
         if self.now().0 == State::Starting { self.waiting.reasons() } else { Vec::new() }
     }
 
-    /// Time since this process began to serve.
+    /// Returns the time since this process started serving.
     pub fn uptime(&self) -> Duration {
         self.started.0.elapsed()
     }
 
-    /// The state as other instances and services are told it (contract 7.1).
+    /// Returns the state as reported to other instances and services (contract 7.1).
     pub fn health(&self) -> Health {
         match self.now().0 {
             State::Starting => Health::Unhealthy,
@@ -86,29 +86,29 @@ impl LocalReadiness {
         }
     }
 
-    /// When this process began to serve.
+    /// Returns the time at which this process started serving.
     pub fn started(&self) -> SystemTime {
         self.started.1
     }
 
-    /// The node can serve, or can't for a while. Draining is for good.
+    /// Sets whether the node can currently serve. Has no effect once it is draining.
     pub fn set_ready(&self, ready: bool) {
         self.change(if ready { State::Ready } else { State::Starting });
     }
 
-    /// The node is being stopped.
+    /// Marks the node as draining.
     pub fn drain(&self) {
         self.change(State::Draining);
     }
 
-    /// The node was removed from its cluster. All that can follow is that it is stopped.
+    /// Marks the node as removed from its cluster. Only draining can follow.
     pub fn remove(&self) {
         self.change(State::Removed);
     }
 
     /// Waits until this state is reached.
     pub async fn reached(&self, state: State) {
-        // The sender lives in `self`, so this can't end early.
+        // The sender is in `self`, so this cannot fail.
         let _ = self.state.subscribe().wait_for(|(now, _)| *now == state).await;
     }
 
@@ -125,7 +125,7 @@ impl LocalReadiness {
                 State::Draining | State::Removed => true,
             };
             if is_told {
-                tracing::info!(from = ?state, ?to, "readiness changes");
+                tracing::info!(from = ?state, ?to, "readiness changed");
             }
             (*state, *since) = (to, SystemTime::now());
             true

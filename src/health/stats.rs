@@ -1,7 +1,7 @@
-//! What the cluster counts (contract 1.3), read from this node's replica.
+//! Cluster statistics (contract 1.3), read from this node's replica.
 //!
-//! Counting walks the rooms and the queue, and who asks needs no token. So the numbers are at most
-//! [`STATS_AGE_MAX`] old, and asking more often costs nothing.
+//! Computing them scans the rooms and the queue, and the routes need no token. They are therefore cached for
+//! [`STATS_AGE_MAX`], so frequent requests cost nothing extra.
 
 use std::time::{Duration, Instant};
 
@@ -13,10 +13,10 @@ use utoipa::ToSchema;
 
 use crate::system::random;
 
-/// How old counted numbers may be.
+/// Maximum age of the cached statistics.
 const STATS_AGE_MAX: Duration = Duration::from_millis(200);
 
-/// Counts of the whole cluster.
+/// Cluster-wide counts.
 // Contract 1.3, `stats`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[schema(as = ClusterStats)]
@@ -25,7 +25,7 @@ pub struct Stats {
     pub(crate) players: Players,
     pub(crate) rooms: Rooms,
     pub(crate) matchmaking: Matchmaking,
-    /// Live rooms whose home is this node.
+    /// Number of live rooms that this node coordinates.
     #[serde(skip)]
     pub(crate) home_rooms: usize,
 }
@@ -43,7 +43,7 @@ pub(crate) struct Instances {
 pub(crate) struct Players {
     pub(crate) total: usize,
     pub(crate) connected: usize,
-    /// Players who lost their connection and for whom a battle waits.
+    /// Disconnected players for whom a battle is waiting.
     pub(crate) disconnected: usize,
 }
 
@@ -51,7 +51,7 @@ pub(crate) struct Players {
 #[schema(as = RoomCounts)]
 pub(crate) struct Rooms {
     pub(crate) total: usize,
-    /// Rooms in which not both players are ready.
+    /// Rooms in which at least one player is not ready yet.
     pub(crate) waiting: usize,
     pub(crate) active: usize,
     pub(crate) ended: usize,
@@ -62,7 +62,7 @@ pub(crate) struct Rooms {
 #[schema(as = QueueCounts)]
 pub(crate) struct Matchmaking {
     pub(crate) queue_size: usize,
-    /// Milliseconds.
+    /// In milliseconds.
     pub(crate) average_wait_time: u64,
 }
 
@@ -106,22 +106,22 @@ impl Stats {
     }
 }
 
-/// Ready comes first in every battle, so this looks at a handful of inputs.
+/// Returns whether both players are ready. Ready inputs come first in every battle, so this reads only a few inputs.
 pub(crate) fn has_started(room: &RoomView<'_>) -> bool {
     Seat::BOTH.iter().all(|seat| {
         room.inputs.iter().any(|input| matches!(&input.input, Input::Ready(s) if s == seat))
     })
 }
 
-/// The numbers counted last by this process.
+/// This process's cache of the statistics.
 #[derive(Default)]
 pub struct LocalStats {
-    // A lock, held while counting: the second of two askers gets the first one's numbers.
+    // The lock is held while counting, so that a concurrent caller reuses the result.
     last: Mutex<Option<(Instant, Stats)>>,
 }
 
 impl LocalStats {
-    /// Numbers that are a fifth of a second old at most.
+    /// Returns statistics that are at most [`STATS_AGE_MAX`] old.
     pub fn now(&self, cluster: &Cluster) -> Stats {
         let mut last = self.last.lock();
         match *last {

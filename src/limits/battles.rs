@@ -1,4 +1,4 @@
-//! What players do in battles and beside them, and how much of it a cluster keeps.
+//! Limits on player actions in and around battles, and on how much a cluster stores.
 
 use std::time::Duration;
 
@@ -17,53 +17,53 @@ use crate::gateway::galleries::{GALLERIES_MAX, SPECTATORS_MAX};
 #[rustfmt::skip]
 pub(super) fn rows() -> Vec<Limit> {
     vec![
-        ("Animations at a time", count(ANIMATIONS_MAX), "one or two", "`disabled`"),
+        ("Concurrent animations", count(ANIMATIONS_MAX), "one or two", "`disabled`"),
         ("Animations of one player in a turn", count(ANIMATIONS_PER_TURN_MAX), "ten", "`disabled`"),
-        ("Time that clocks stand still in a turn", time(Duration::from_millis(PAUSE_PER_TURN_MAX_MS)),
+        ("Time for which clocks are paused in a turn", time(Duration::from_millis(PAUSE_PER_TURN_MAX_MS)),
             "10 s",
-            "they go on, whatever is played"),
-        ("Choices that a player takes back, and animations, in a battle", count(SEAT_OPTIONAL_INPUTS_MAX),
-            "30 turns with ten animations each have 600",
-            "`INVALID_SELECTION`, `disabled`; the first choice of each turn always counts"),
+            "the clocks resume, even during an animation"),
+        ("Cancelled choices and animations of one player in a battle", count(SEAT_OPTIONAL_INPUTS_MAX),
+            "600 for 30 turns with ten animations each",
+            "`INVALID_SELECTION`, `disabled`; the first choice of each turn is always accepted"),
         ("Choices and animations of a battle, of both players", count(INPUTS_MAX),
-            "the same, played at both clients, has 1,260",
-            "the battle is given up"),
-        ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one for each tab and device", "the connection is cut"),
-        ("Players whom one does not want to meet", count(BLOCKS_MAX), "a few", "409 `BLOCKS_FULL`"),
-        ("Wrong tries of a code that was sent by mail", count(CODE_TRIES_MAX), "one", "the code is void"),
-        ("Time until another code is sent to an address", time(Duration::from_millis(CODE_RESEND_MS)),
+            "1,260 for the same battle played on both clients",
+            "the battle is aborted"),
+        ("Sessions of a player", count(SESSIONS_PER_PLAYER_MAX), "one per tab and device", "the client is disconnected"),
+        ("Players blocked by one player", count(BLOCKS_MAX), "a few", "409 `BLOCKS_FULL`"),
+        ("Failed attempts for one verification code", count(CODE_TRIES_MAX), "one", "the code becomes invalid"),
+        ("Time until another code is sent to an email address", time(Duration::from_millis(CODE_RESEND_MS)),
             "clients offer it after 60 s",
             "429 with `rateLimitSeconds`"),
-        ("Codes for an e-mail address in an hour", count(preset("EMAIL_CODES_PER_ADDRESS")).by("EMAIL_CODES_PER_ADDRESS"),
+        ("Codes for an email address in an hour", count(preset("EMAIL_CODES_PER_ADDRESS")).by("EMAIL_CODES_PER_ADDRESS"),
             "one",
             "429 with `rateLimitSeconds`"),
-        ("Codes for a client's address in an hour", count(preset("EMAIL_CODES_PER_IP")).by("EMAIL_CODES_PER_IP"),
-            "one for each player behind it",
+        ("Codes for an IP address in an hour", count(preset("EMAIL_CODES_PER_IP")).by("EMAIL_CODES_PER_IP"),
+            "one per player at that address",
             "429 with `rateLimitSeconds`"),
         ("Spectators in a private room", count(PARTY_SPECTATORS_MAX), "a handful of friends", "`ROOM_FULL`"),
-        ("Spectators of one battle on one node", count(SPECTATORS_MAX), "a few friends, or an audience that all nodes share", "`JOIN_FAILED`"),
-        ("Battles that are watched on one node", count(GALLERIES_MAX), "most are watched by nobody", "`JOIN_FAILED`"),
+        ("Spectators of one battle on one node", count(SPECTATORS_MAX), "a few friends, or an audience spread over all nodes", "`JOIN_FAILED`"),
+        ("Battles with spectators on one node", count(GALLERIES_MAX), "most battles have no spectators", "`JOIN_FAILED`"),
     ]
 }
 
 #[rustfmt::skip]
 pub(super) fn cluster() -> Vec<Limit> {
     vec![
-        ("Accounts", count(PLAYERS_MAX), "one for each browser that ever came", "507 `PLAYERS_FULL`"),
-        ("Sessions that are connected", count(SESSIONS_MAX), "one for each player who is there", "the connection is cut"),
-        ("Older sockets of one session that are known", count(OLDER_SOCKETS_MAX), "none, or a tab that was doubled",
-            "the oldest is forgotten until it is the newest"),
-        ("Players who wait for an opponent", count(TICKETS_MAX), "a few seconds each", "`Failed to add to matchmaking queue`"),
-        ("Battles", count(ROOMS_MAX), "one for two players", "players wait until one has ended"),
-        ("Private rooms", count(PARTIES_MAX), "one for two players", "`INTERNAL_ERROR` `创建房间失败`"),
+        ("Accounts", count(PLAYERS_MAX), "one per browser that has ever connected", "507 `PLAYERS_FULL`"),
+        ("Connected sessions", count(SESSIONS_MAX), "one per online player", "the client is disconnected"),
+        ("Older sockets tracked for one session", count(OLDER_SOCKETS_MAX), "none, or one for a duplicated tab",
+            "the oldest is forgotten until it becomes the newest"),
+        ("Players in the matchmaking queue", count(TICKETS_MAX), "each waits a few seconds", "`Failed to add to matchmaking queue`"),
+        ("Battles", count(ROOMS_MAX), "one per two players", "players wait until a battle ends"),
+        ("Private rooms", count(PARTIES_MAX), "one per two players", "`INTERNAL_ERROR` `创建房间失败`"),
         ("Private rooms in which a player has sessions", count(PARTIES_PER_PLAYER_MAX), "one", "`INTERNAL_ERROR` `创建房间失败`"),
-        ("Codes that were sent by mail in the last 10 min", count(CODES_MAX), "one for who registers", "429 with `rateLimitSeconds`"),
-        ("Addresses for which codes are counted", count(CODE_WINDOWS_MAX), "two for who registers", "429 with `rateLimitSeconds`"),
-        ("Bans", count(BANS_MAX), "one for each player who was caught", "409 `BANS_FULL`"),
-        ("Logins that were given up and would still be good", count(REVOCATIONS_MAX), "few log out", "507 `REVOCATIONS_FULL`"),
-        ("Logins whose newest refresh token is known", count(TOKEN_FAMILIES_MAX), "one for each registered device",
-            "the one that was refreshed least recently is forgotten, and goes on with any of its tokens"),
-        ("Request ids of a player that are remembered", count(CLIENT_KEYS_PER_SCOPE_MAX), "one or two are open",
-            "the oldest is forgotten: its retry is another request"),
+        ("Verification codes sent in the last 10 min", count(CODES_MAX), "one per registering player", "429 with `rateLimitSeconds`"),
+        ("Email and IP addresses tracked for code limits", count(CODE_WINDOWS_MAX), "two per registering player", "429 with `rateLimitSeconds`"),
+        ("Bans", count(BANS_MAX), "one per banned player", "409 `BANS_FULL`"),
+        ("Revoked logins that have not expired", count(REVOCATIONS_MAX), "few players log out", "507 `REVOCATIONS_FULL`"),
+        ("Logins whose newest refresh token is tracked", count(TOKEN_FAMILIES_MAX), "one per registered device",
+            "the least recently refreshed login is forgotten, and can continue with any of its tokens"),
+        ("Request IDs remembered for one player", count(CLIENT_KEYS_PER_SCOPE_MAX), "one or two are in flight",
+            "the oldest is forgotten, and its retry is treated as a new request"),
     ]
 }

@@ -1,4 +1,4 @@
-//! Connections and requests.
+//! Limits on connections and HTTP requests.
 
 use super::{Limit, bytes, count, preset, time};
 use crate::net::{self, entrance, silence};
@@ -7,7 +7,7 @@ use crate::rest::{rate, ratings, reports};
 use crate::server::run::HEADER_BYTES_MAX;
 use crate::system::open_files::CONNECTIONS_USUAL;
 
-/// What hyper takes unless it is told otherwise; more would cost each request an allocation.
+/// hyper's default. A higher limit would cost an allocation per request.
 const HEADERS_MAX: usize = 100;
 
 #[rustfmt::skip]
@@ -15,47 +15,47 @@ pub(super) fn rows() -> Vec<Limit> {
     let per_minute = |setting| count(preset(setting)).by(setting);
     vec![
         ("Connections of one node", count(CONNECTIONS_USUAL).by("CONNECTIONS_MAX"),
-            "a player has one for the game, and his browser one or two more for a minute",
+            "one per player for the game, plus one or two that their browser keeps for a minute",
             "closed as soon as it is accepted"),
-        ("What a proxy says of its client before HTTP begins", bytes(entrance::HEADER_BYTES_MAX),
+        ("PROXY protocol header", bytes(entrance::HEADER_BYTES_MAX),
             "28 to 500 bytes",
             "the connection is closed"),
         ("Request line and headers", bytes(HEADER_BYTES_MAX),
-            "a browser sends 1 KB, a token has 300 bytes",
-            "431; a head that comes in one piece may be up to twice as long"),
+            "a browser sends 1 KB; a token is 300 bytes",
+            "431; a head that arrives in one piece may be up to twice as long"),
         ("Headers of a request", count(HEADERS_MAX),
-            "a browser has some 15, proxies add up to ten",
+            "a browser sends about 15, and proxies add up to ten",
             "431"),
         ("Time for the head of a request", time(silence::HEAD_PATIENCE),
-            "it comes in one packet",
+            "it arrives in one packet",
             "the connection is closed"),
         ("Time between two requests", time(silence::IDLE).by("HTTP_IDLE_TIMEOUT"),
-            "browsers open another one when they need it",
-            "the connection is closed; that of a proxy after 920 s"),
-        ("Body of a request, as it comes and unpacked", bytes(preset("BODY_BYTES_MAX")).by("BODY_BYTES_MAX"),
-            "no client's has 1 KB",
+            "browsers open a new connection when needed",
+            "the connection is closed; a proxy's after 920 s"),
+        ("Body of a request, compressed and decompressed", bytes(preset("BODY_BYTES_MAX")).by("BODY_BYTES_MAX"),
+            "under 1 KB for every client",
             "413 `PAYLOAD_TOO_LARGE`"),
-        ("Bodies that are being read, together", bytes(arrival::BODIES_KIB_MAX * 1024),
-            "of each, 4 KiB don't count, so players notice nothing",
+        ("Total size of the bodies being read", bytes(arrival::BODIES_KIB_MAX * 1024),
+            "the first 4 KiB of each are exempt, so players are not affected",
             "503 `CLUSTER_UNAVAILABLE`, `Retry-After: 1`"),
         ("Time for a body", time(arrival::BODY_PATIENCE),
-            "it comes with the head",
+            "it arrives with the head",
             "408 `BODY_TIMEOUT`"),
-        ("Time in which a client takes nothing of an answer", time(net::WRITE_PATIENCE),
-            "a phone that changes its network is back sooner, or connects anew",
-            "the connection is cut"),
+        ("Time for which a client reads none of a response", time(net::WRITE_PATIENCE),
+            "a phone that changes networks recovers sooner, or reconnects",
+            "the connection is closed"),
         ("Requests to `/auth` in 60 s", per_minute("RATE_LIMIT_AUTH"),
-            "a page that is loaded has two or three; players behind one address share it",
+            "two or three per page load; players behind one IP address share the limit",
             "429 `RATE_LIMIT_EXCEEDED` with `retryAfter`"),
         ("Requests to `/email` in 60 s", per_minute("RATE_LIMIT_EMAIL"),
-            "who registers needs three",
+            "three per registration",
             "429 `RATE_LIMIT_EXCEEDED` with `retryAfter`"),
         ("Requests to `/cluster/assign` in 60 s", per_minute("RATE_LIMIT_ASSIGN"),
             "one before each connection",
             "429 `RATE_LIMIT_EXCEEDED` with `retryAfter`"),
-        ("Addresses whose requests are counted", count(rate::CLIENTS_MAX),
-            "those of one minute",
-            "the one that came first begins anew"),
+        ("IP addresses tracked for rate limits", count(rate::CLIENTS_MAX),
+            "the clients of one minute",
+            "the oldest window is reset"),
     ]
 }
 
@@ -63,8 +63,8 @@ pub(super) fn rows() -> Vec<Limit> {
 pub(super) fn lists() -> Vec<Limit> {
     vec![
         ("`limit` of battle reports", count(reports::query::PAGE_MAX), "pages show 20", "400 `Invalid limit`"),
-        ("`limit` of a search for players", count(reports::query::FOUND_MAX), "pages show 20", "400 `Invalid limit`"),
-        ("`search`", bytes(reports::query::TERM_BYTES_MAX), "a part of a name", "what stands behind it is not looked for"),
+        ("`limit` of a player search", count(reports::query::FOUND_MAX), "pages show 20", "400 `Invalid limit`"),
+        ("`search`", bytes(reports::query::TERM_BYTES_MAX), "part of a name", "the rest is ignored"),
         ("`limit` of leaderboards and rated battles", count(ratings::LIMIT_MAX), "pages show 50",
             "400 `Limit cannot exceed 100`"),
     ]

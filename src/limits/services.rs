@@ -1,4 +1,4 @@
-//! What other programs send beside the game, and who watches a node.
+//! Limits on input from other services and from monitoring and operator tools.
 
 use super::{Limit, bytes, count};
 use crate::announce::node;
@@ -8,11 +8,11 @@ use crate::{console, control};
 #[rustfmt::skip]
 pub(super) fn rows() -> Vec<Limit> {
     vec![
-        ("Lists and objects in each other, in what a Node server broadcasts", count(node::NESTED_MAX), "5", "it is dropped, and counted"),
-        ("Rooms that it names", count(node::ROOMS_MAX), "one", "it is dropped, and counted"),
-        ("Agent checks of HAProxy at once", count(agent::CHECKS_MAX), "one for each HAProxy", "the connection is closed"),
-        ("What is heard of an agent check", bytes(agent::THROWN_AWAY_MAX), "a line, or nothing", "the connection is closed"),
-        ("Commands of operators at once", count(control::CALLERS_MAX), "one", "it waits"),
-        ("Connections to the console's own port", count(console::CONNECTIONS_MAX), "two for each browser", "closed as soon as it is accepted"),
+        ("Nesting depth of a Node server's broadcast", count(node::NESTED_MAX), "5", "it is dropped and counted"),
+        ("Rooms in a Node server's broadcast", count(node::ROOMS_MAX), "one", "it is dropped and counted"),
+        ("Concurrent HAProxy agent checks", count(agent::CHECKS_MAX), "one per HAProxy", "the connection is closed"),
+        ("Data read from an agent check", bytes(agent::THROWN_AWAY_MAX), "one line, or nothing", "the connection is closed"),
+        ("Concurrent operator commands", count(control::CALLERS_MAX), "one", "it waits"),
+        ("Connections to the console's own port", count(console::CONNECTIONS_MAX), "two per browser", "closed as soon as it is accepted"),
     ]
 }

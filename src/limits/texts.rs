@@ -1,4 +1,4 @@
-//! Texts and ids.
+//! Limits on strings and IDs.
 
 use serverv2_machine::limits::{
     ANIMATION_TEXT_MAX, BAN_TEXT_BYTES_MAX, EMAIL_LEN_MAX, KEY_LEN_MAX, PARTY_LOCK_BYTES_MAX,
@@ -17,10 +17,10 @@ use crate::rest::idempotency::QUOTED_LEN_MAX;
 #[rustfmt::skip]
 pub(super) fn rows() -> Vec<Limit> {
     vec![
-        ("Name that a player chooses, as UTF-16 counts", characters(CHOSEN_NAME_UNITS_MAX),
-            "clients offer no more",
+        ("Name that a player chooses, in UTF-16 code units", characters(CHOSEN_NAME_UNITS_MAX),
+            "clients enforce the same limit",
             "400 `VALIDATION_ERROR`"),
-        ("E-mail address", characters(EMAIL_LEN_MAX), "20 to 30; no envelope takes more", "400"),
+        ("Email address", characters(EMAIL_LEN_MAX), "20 to 30; SMTP allows no more than the limit", "400"),
         ("Token", bytes(TOKEN_LEN_MAX), "300", "`TOKEN_INVALID`, `INVALID_TOKEN`"),
         ("`sessionId`", bytes(SESSION_ID_LEN_MAX), "21", "`AUTHENTICATION_ERROR`"),
         ("`requestId`, and `Idempotency-Key` without quotes", characters(KEY_LEN_MAX),
@@ -30,18 +30,18 @@ pub(super) fn rows() -> Vec<Limit> {
         ("Reason of a ban", bytes(BAN_TEXT_BYTES_MAX), "a sentence", "400 `REASON_TOO_LONG`"),
         ("Pets of a team", count(team::PETS_MAX), "6", "`Invalid player data: …`"),
         ("Skills of a pet", count(team::SKILLS_MAX), "5", "`Invalid player data: …`"),
-        ("Name of a pet, or of a player in his team", characters(team::NAME_CHARS_MAX), "2 to 12", "`Invalid player data: …`"),
-        ("Team, as the battle keeps it", bytes(TEAM_BYTES_MAX), "2.5 KB with six pets", "`Invalid player data: …`"),
+        ("Name of a pet, or of a player in their team", characters(team::NAME_CHARS_MAX), "2 to 12", "`Invalid player data: …`"),
+        ("Team, as stored for a battle", bytes(TEAM_BYTES_MAX), "2.5 KB with six pets", "`Invalid player data: …`"),
         ("Choice", bytes(SELECTION_BYTES_MAX), "105", "`INVALID_SELECTION_DATA`"),
-        ("`source` of an animation", bytes(ANIMATION_TEXT_MAX), "21", "no clock stands still for it (`disabled`)"),
-        ("`ruleSetId`", characters(RULE_SET_ID_LEN_MAX), "26", "counts as none: the default one"),
+        ("`source` of an animation", bytes(ANIMATION_TEXT_MAX), "21", "no clock is paused for it (`disabled`)"),
+        ("`ruleSetId`", characters(RULE_SET_ID_LEN_MAX), "26", "treated as absent, so the default rule set is used"),
         ("`requiredPackLock`, `requiredAssetLock`", bytes(PARTY_LOCK_BYTES_MAX),
-            "150 for each pack",
+            "150 per pack",
             "`INTERNAL_ERROR` `INPUT_INVALID`"),
-        ("Signal from browser to browser", bytes(SIGNAL_BYTES_MAX),
-            "a description of a connection has 2 to 5 KB",
+        ("Peer-to-peer signal", bytes(SIGNAL_BYTES_MAX),
+            "a connection description is 2 to 5 KB",
             "`INTERNAL_ERROR` `PAYLOAD_TOO_LARGE`"),
-        ("Announcement of an admin, the whole body", bytes(DATA_BYTES_MAX), "a sentence or two", "413 `PAYLOAD_TOO_LARGE`"),
-        ("Name of an event that admins may announce", bytes(FREE_NAME_BYTES_MAX), "12", "the server does not start with it"),
+        ("Body of an admin's announcement", bytes(DATA_BYTES_MAX), "a sentence or two", "413 `PAYLOAD_TOO_LARGE`"),
+        ("Name of an event that admins may announce", bytes(FREE_NAME_BYTES_MAX), "12", "the server refuses to start"),
     ]
 }

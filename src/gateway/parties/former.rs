@@ -1,14 +1,15 @@
-//! Who was in a private room that is gone, or that he has left: his page may still ask for it.
+//! Remembers who was in a private room that has closed or that they have left, because their client may still request
+//! it.
 
 use std::collections::{HashSet, VecDeque};
 
 use parking_lot::Mutex;
 use serverv2_machine::{PartyChanged, PartyCode, PartyNews, PlayerId};
 
-/// Places that are remembered; the oldest is forgotten.
+/// Maximum number of memberships remembered. The oldest is evicted first.
 const PLACES_MAX: usize = 100_000;
 
-/// See the module's text. Each node hears it all, since its last start.
+/// Former members of private rooms. Every node records all of them, from its last start on.
 #[derive(Default)]
 pub(crate) struct FormerParties(Mutex<Places>);
 
@@ -19,7 +20,7 @@ struct Places {
 }
 
 impl FormerParties {
-    /// Something has happened in a party.
+    /// Records the members who left in this change.
     pub(crate) fn follow(&self, changed: &PartyChanged) {
         let party = &changed.party;
         for news in &changed.news {
@@ -50,7 +51,7 @@ impl FormerParties {
         }
     }
 
-    /// Whether this player was in the party that had this code.
+    /// Returns whether this player was in the private room with this code.
     pub(crate) fn was_in(&self, player: PlayerId, code: &PartyCode) -> bool {
         self.0.lock().known.contains(&(player, code.clone()))
     }

@@ -1,11 +1,11 @@
-//! Why something can't be done in a private room, in the words that clients show to their players.
+//! Errors of private room operations, with the messages that clients show to players.
 
 use serverv2_machine::{PartyRefusal, Rejection};
 
 use crate::events::Event;
 use crate::sockets::wire::Refusal;
 
-/// The refusal of a change.
+/// Converts the rejection of a change to an error ack.
 pub(super) fn refusal(event: Event, rejection: &Rejection) -> Refusal {
     let Rejection::Party(why) = rejection else { return other(event, rejection) };
     let (code, details) = match why {
@@ -71,7 +71,7 @@ fn other(event: Event, rejection: &Rejection) -> Refusal {
         Rejection::SessionGone => Refusal::new("AUTHENTICATION_REQUIRED", "需要认证"),
         Rejection::NoPack => no_engine(),
         Rejection::TeamTooLarge => Refusal::new("INVALID_TEAM", "队伍数据过大"),
-        // Some node of the cluster is of an older build.
+        // A node in the cluster runs an older build.
         Rejection::NotEverywhere => Refusal::new("INTERNAL_ERROR", "服务器正在升级，请稍后再试"),
         other => Refusal::new(event.error_code(), other.code()),
     }
@@ -101,7 +101,7 @@ pub(super) fn no_signals() -> Refusal {
     Refusal::new("INVALID_STATE", "只有 p2p 房间可以转发点对点信令")
 }
 
-/// `is_known`: the player is there, by another session.
+/// The error for an unknown signal target. `is_known` means that the player is in the room with another session.
 pub(super) fn no_target(is_known: bool) -> Refusal {
     match is_known {
         true => Refusal::new("SIGNAL_TARGET_NOT_FOUND", "目标会话不在房间中"),
@@ -109,7 +109,7 @@ pub(super) fn no_target(is_known: bool) -> Refusal {
     }
 }
 
-/// There are no rules to play by.
+/// The error for when there are no active rules.
 pub(super) fn no_engine() -> Refusal {
     Refusal::new("INVALID_STATE", "战斗系统未初始化")
 }

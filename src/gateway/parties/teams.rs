@@ -1,4 +1,4 @@
-//! Teams of private rooms: checked by the rule set that the room has chosen.
+//! Validates the teams of a private room against the room's rule set.
 
 use std::sync::Arc;
 
@@ -15,13 +15,13 @@ use crate::battle::rulesets::RuleSets;
 use crate::battle::team::gate::{Candidate, Purpose, Refused};
 use crate::sockets::wire::Refusal;
 
-/// What the teams of this room are checked for.
+/// Returns the purpose for which this room's teams are validated.
 pub(in crate::gateway) fn purpose(party: &Party) -> Purpose {
     if party.config.is_among_peers { Purpose::PeerBattle } else { Purpose::Battle }
 }
 
 impl Gateway {
-    /// A team that a member has sent, as the log keeps it.
+    /// Validates a team that a member sent, and returns it in its stored form.
     pub(super) async fn party_team(
         &self,
         party: &Party,
@@ -34,8 +34,8 @@ impl Gateway {
         admit(&active, party, candidate, purpose).await
     }
 
-    /// The command that starts a room's battle. All teams are checked once more, for one pack: it may have changed since
-    /// the players got ready, and so may the room.
+    /// Builds the command that starts a room's battle. All teams are validated again against one pack, because the pack
+    /// or the room may have changed since the players became ready.
     pub(super) async fn start_party(
         &self,
         party: &Party,
@@ -45,7 +45,7 @@ impl Gateway {
         let active = self.active_pack().await.ok_or_else(refusals::no_engine)?;
         let (mut team, mut others) = (None, Vec::new());
         let purpose = purpose(party);
-        // Otherwise the machine says why this session can't start it.
+        // Otherwise the state machine rejects the command and gives the reason.
         if party.host == session.player && party.is_waiting() {
             if party.players.iter().any(|member| member.session == *session) {
                 let candidate = sent(party, session, host_team, purpose)?;
@@ -67,7 +67,7 @@ impl Gateway {
         Ok(self.newest_supported([checked.into()], start.into()))
     }
 
-    /// Finds the rule set that counts where a room names this one, or none.
+    /// Returns a function that resolves a room's optional rule set ID to the rule set that applies.
     pub(super) async fn rule_set_finder(&self) -> impl Fn(Option<&str>) -> RuleSetId + use<> {
         let active = self.active_pack().await;
         let rule_sets = active.map_or_else(RuleSets::default, |it| it.engine.rule_sets().clone());
@@ -98,7 +98,7 @@ async fn admit(
     let choice = RuleSetChoice::Named(party.config.rule_set.clone());
     match active.admit(candidate, &choice, purpose).await {
         Ok(admitted) => Ok(admitted.team),
-        // A room's page shows all of them.
+        // The room's page shows all violations.
         Err(Refused::RuleSet(complaints)) => {
             let texts: Vec<_> = complaints.into_iter().map(|complaint| complaint.message).collect();
             Err(refusals::bad_team(texts.join("; ")))
