@@ -1,5 +1,5 @@
-//! What the log tells: how a request goes from one player's event to what the other one is told, and
-//! nothing that is nobody's business.
+//! Tests of the logs: a request can be traced from one player's event to the other player's socket, and no secrets or
+//! private data are logged.
 
 use serde_json::{Value, json};
 
@@ -13,7 +13,7 @@ fn talkative(options: Options) -> Options {
     options.env("LOG_FORMAT", "json").env("LOG_LEVEL", "debug")
 }
 
-/// The first line of a node's log that is as wanted.
+/// Returns the first log line of a node that matches the predicate.
 fn line(node: &Server, wanted: impl Fn(&Value) -> bool) -> Option<Value> {
     let parsed = |line: &str| serde_json::from_str::<Value>(line).ok();
     let found = node.log().find(|line| parsed(line).is_some_and(|line| wanted(&line)));
@@ -26,14 +26,14 @@ async fn a_choice_is_followed_by_one_request_id_to_the_socket_on_the_other_node(
     let [one, other] = [&trio.nodes[0], &trio.nodes[1]];
     let duel = Duel::pair(Fighter::new(one, 0).await, Fighter::new(other, 1).await).await;
     duel.ready().await;
-    // B chooses last, so it is this choice that makes the turn be played.
+    // B selects last, so B's selection triggers the turn.
     duel.attack_once(-1).await;
     let proposed = line(other, |line| {
         line["event"] == "submitPlayerSelection"
             && line["player.id"] == *duel.b.id
             && line["request.id"].is_string()
     });
-    let request = proposed.expect("the event's line")["request.id"].clone();
+    let request = proposed.expect("the event is logged")["request.id"].clone();
     let told = || async {
         line(one, |line| {
             let span = &line["span"];
@@ -42,12 +42,12 @@ async fn a_choice_is_followed_by_one_request_id_to_the_socket_on_the_other_node(
                 && span["request.id"] == request
         })
     };
-    let told = eventually("the line at the other node", told, Option::is_some).await;
-    let told = told.expect("it is there");
+    let told = eventually("log line on the other node", told, Option::is_some).await;
+    let told = told.expect("the log line exists");
     assert_eq!((&told["node.id"], &told["span"]["room.id"]), (&json!(1), &json!(duel.room)));
     assert!(told["span"]["raft.index"].is_u64() && told["span"]["raft.term"].is_u64(), "{told}");
     let applied = line(other, |line| line["request.id"] == request && line["raft.index"].is_u64());
-    assert_eq!(applied.expect("the proposal's line")["raft.index"], told["span"]["raft.index"]);
+    assert_eq!(applied.expect("the proposal is logged")["raft.index"], told["span"]["raft.index"]);
 }
 
 #[tokio::test]

@@ -1,8 +1,7 @@
-//! What a client or an operator may rely on, checked from outside: real processes, real sockets.
+//! Black-box integration tests of what clients and operators rely on, with real processes and real sockets.
 //!
-//! The rows named in the tests are those of the compatibility checklist, contract section 10.
-//! Nothing here shares a type with the server. Each test has a server of its own on a free port
-//! with a temporary folder, so all may run at once.
+//! Rows mentioned in the tests refer to the compatibility checklist in contract section 10. The tests share no types
+//! with the server. Each has its own server on a free port with a temporary directory, so all can run in parallel.
 
 mod harness;
 

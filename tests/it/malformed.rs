@@ -1,11 +1,10 @@
-//! Payloads that fit no schema: each is answered with a stable code, never with silence, and the
-//! connection lives on.
+//! Tests of malformed payloads. Each gets an ack with a stable error code, and the connection stays open.
 
 use serde_json::{Value, json};
 
 use crate::harness::{Client, Duel, Fighter, Server, connected_guest};
 
-/// Values that are no payload of any event.
+/// Returns values that are not a valid payload of any event.
 fn nonsense() -> Vec<Value> {
     let mut deep = json!(1);
     for _ in 0..60 {

@@ -1,9 +1,10 @@
-//! The manual is right: what its pages tell an operator to type is typed here, on real servers.
+//! Tests the manual by running its commands against real servers.
 //!
-//! Behind the language of a fenced block may stand the machines on which it is run, as in `sh game1 game2`; readers
-//! don't see them. Each machine is a server of ours, and [`World::here`] says what stands for what. The blocks of a
-//! page are run in their order. What a `console` block shows must be said, but for numbers and who leads, and `…` stands for
-//! anything; `ini` blocks are settings. All other command lines must at least be such as the program takes.
+//! The language of a fenced block may be followed by the hosts on which it runs, as in `sh game1 game2`; these are not
+//! rendered. Each host is a test server, and [`World::here`] maps the manual's paths and addresses to the test's. The
+//! blocks of a page run in order. The output must match what a `console` block shows, ignoring numbers and which node
+//! is the leader; `…` matches anything. `ini` blocks are settings. All other command lines must at least be accepted by
+//! the program's argument parser.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -24,15 +25,15 @@ const CLUSTER: &str = "docs/cluster.md";
 const BACKUP: &str = "docs/backup.md";
 const UPGRADE: &str = "docs/upgrade.md";
 
-/// The machines of the manual.
+/// The hosts named in the manual.
 const MACHINES: [&str; 6] = ["game1", "game2", "game3", "game4", "new1", "new3"];
-/// What these pages tell to type and no test does, and why.
+/// Prefixes of documented commands that these tests do not run, with the reason.
 const NOT_RUN: [(&str, &str); 3] = [
-    ("make ", "it builds, and runs the tests"),
-    ("sudo apt install ", "`make package-test` does"),
-    ("sudo systemctl enable ", "`make package-test` does"),
+    ("make ", "it builds the project and runs the tests"),
+    ("sudo apt install ", "covered by `make package-test`"),
+    ("sudo systemctl enable ", "covered by `make package-test`"),
 ];
-/// What may stand before a command.
+/// Prefixes that are stripped from commands.
 const BEFORE: [&str; 5] = [
     "until ",
     "sudo -u serverv2 ",
@@ -40,22 +41,22 @@ const BEFORE: [&str; 5] = [
     "docker compose exec game1 ",
     "kubectl exec serverv2-1 -- ",
 ];
-/// What stands in a text for what its reader puts there, and an example of it.
+/// Placeholders in the manual, with example values.
 const PLACEHOLDERS: [(&str, &str); 3] =
     [("NEW-ADDRESS", "game3:18102"), ("HOST:PORT", "game3:18102"), ("ID", "3")];
-/// Makes a server an older one.
+/// Environment variable that makes a server emulate an older version.
 const PRETEND: &str = "SERVERV2_PRETEND_LEVEL";
 
 /// A fenced block.
 struct Block {
-    /// Page and line.
+    /// Page and line number.
     place: String,
     language: String,
     machines: Vec<String>,
     text: String,
 }
 
-/// A command, and what it is shown to say.
+/// A command and its documented output.
 struct Step {
     command: String,
     shown: String,
@@ -63,13 +64,13 @@ struct Step {
 
 fn read(page: &str) -> String {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(page);
-    fs::read_to_string(path).expect("the page is there")
+    fs::read_to_string(path).expect("read the page")
 }
 
-/// All pages in a folder, and in those below it.
+/// Returns all pages in a directory, recursively.
 fn pages(folder: &str) -> Vec<String> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder);
-    let items = fs::read_dir(path).expect("list it").flatten();
+    let items = fs::read_dir(path).expect("list the directory").flatten();
     let pages = items.flat_map(|item| {
         let name = format!("{folder}/{}", item.file_name().to_string_lossy());
         if item.path().is_dir() { pages(&name) } else { vec![name] }
@@ -81,7 +82,7 @@ fn blocks(page: &str) -> Vec<Block> {
     let mut blocks = Vec::new();
     let mut open: Option<Block> = None;
     for (at, line) in (1..).zip(read(page).lines()) {
-        // Those in a list are indented.
+        // Blocks inside lists are indented.
         let line = line.trim_start();
         match (line.strip_prefix("```"), open.take()) {
             (Some(about), None) => {
@@ -102,7 +103,7 @@ fn blocks(page: &str) -> Vec<Block> {
             (None, None) => {}
         }
     }
-    assert!(open.is_none(), "{page}: a block has no end");
+    assert!(open.is_none(), "{page}: unterminated code block");
     blocks
 }
 
@@ -128,7 +129,7 @@ impl Block {
     }
 }
 
-/// The words of a command, without what stands before it and what others do with its output.
+/// Splits a command into words, without prefixes, variable assignments, pipes or redirections.
 fn words(command: &str) -> Vec<String> {
     let mut command = command.replace("cargo run --release -- ", "serverv2 ");
     for before in BEFORE {
@@ -140,7 +141,7 @@ fn words(command: &str) -> Vec<String> {
     words.map(|word| word.trim_matches(['"', '\'']).to_owned()).collect()
 }
 
-/// What counts of an output.
+/// Normalises output for comparison, ignoring numbers, whitespace and which node is the leader.
 fn plain(text: &str) -> String {
     let text: String = text.chars().map(|it| if it.is_ascii_digit() { '0' } else { it }).collect();
     let words = text.replace("leader", "voter");
@@ -152,7 +153,7 @@ fn plain(text: &str) -> String {
     plain
 }
 
-/// Whether all that is shown was said, in this order.
+/// Returns whether the actual output contains all documented parts in order.
 fn fits(shown: &str, said: &str) -> bool {
     let (shown, said) = (plain(shown), plain(said));
     let mut rest = &*said;
@@ -165,20 +166,20 @@ fn fits(shown: &str, said: &str) -> bool {
 
 struct Machine {
     server: Server,
-    /// For peers.
+    /// The peer port.
     port: Port,
 }
 
-/// The machines that the manual speaks of.
+/// The hosts that the manual refers to.
 struct World {
     machines: BTreeMap<&'static str, Machine>,
-    /// For whatever is kept beside the data.
+    /// Temporary directory for the data directories and backups.
     place: TempDir,
 }
 
 impl World {
     fn new() -> Self {
-        let place = tempfile::tempdir().expect("make a folder");
+        let place = tempfile::tempdir().expect("create a temporary directory");
         let machines = MACHINES.map(|name| {
             let port = Port::take();
             let options = Options::default()
@@ -188,15 +189,16 @@ impl World {
                 .env("LOG_FORMAT", "pretty")
                 .env("JWT_SECRET", SECRET)
                 .env("CLUSTER_SECRET", "a secret of the manual")
-                // No node is counted out because this machine is busy: who goes says so.
+                // Prevent nodes from being marked dead because the test host is busy. Nodes that stop announce it
+                // themselves.
                 .env("NODE_GONE_AFTER_MS", "600000");
-            let folder = tempfile::tempdir_in(place.path()).expect("make a folder");
+            let folder = tempfile::tempdir_in(place.path()).expect("create a temporary directory");
             (name, Machine { server: options.on(folder), port })
         });
         Self { machines: machines.into(), place }
     }
 
-    /// Three nodes, formed as the manual says; they may pretend to be of an older version.
+    /// Forms a three-node cluster as documented, optionally emulating an older feature level.
     async fn formed(level: &str) -> Self {
         let mut world = Self::new();
         for machine in world.machines.values_mut() {
@@ -214,13 +216,13 @@ impl World {
     }
 
     fn server(&mut self, name: &str) -> &mut Server {
-        &mut self.machines.get_mut(name).expect("it is a machine of the manual").server
+        &mut self.machines.get_mut(name).expect("the host is one of the manual's").server
     }
 
-    /// What stands for what on a machine.
+    /// Returns the substitutions for a host, as (text in the manual, value in the test).
     fn here(&self, name: &str) -> Vec<(String, String)> {
         let path =
-            |path: &Path| path.to_str().expect("a temporary folder has a plain path").to_owned();
+            |path: &Path| path.to_str().expect("the temporary path is valid UTF-8").to_owned();
         let mut here = vec![
             ("/var/lib/serverv2".to_owned(), path(self.machines[name].server.folder())),
             ("/var/backups/serverv2".to_owned(), path(&self.place.path().join("backups"))),
@@ -233,7 +235,7 @@ impl World {
     }
 
     async fn run_all(&mut self, blocks: &[Block]) {
-        assert!(blocks.iter().any(|block| !block.machines.is_empty()), "there is something to run");
+        assert!(blocks.iter().any(|block| !block.machines.is_empty()), "the page has no runnable block");
         for block in blocks {
             self.run(block).await;
         }
@@ -251,7 +253,7 @@ impl World {
         }
     }
 
-    /// Changes the settings of a machine. Of several the block shows the first one's.
+    /// Applies an `ini` block to a host. A block for several hosts shows the settings of the first.
     fn set(&mut self, name: &str, block: &Block) {
         let here = self.here(name);
         let lines = block.text.lines().filter(|line| !line.starts_with('#'));
@@ -294,30 +296,30 @@ impl World {
                 assert!(self.server(name).terminate().await.success());
                 return;
             }
-            ["install", "-d", .., folder] => return fs::create_dir_all(folder).expect("make it"),
-            // The new version.
+            ["install", "-d", .., folder] => return fs::create_dir_all(folder).expect("create the directory"),
+            // Installing the new binary ends the emulation.
             ["install", .., "/usr/local/bin/serverv2"] => {
                 return self.server(name).change(PRETEND, "");
             }
             ["rsync", .., to] => {
-                let (to, _) = to.split_once(':').expect("it is on another machine");
-                let mut machine = self.machines.remove(to).expect("it is a machine of the manual");
+                let (to, _) = to.split_once(':').expect("the destination is on another host");
+                let mut machine = self.machines.remove(to).expect("the host is one of the manual's");
                 machine.server.swap_folders(self.server(name));
-                let to = MACHINES.into_iter().find(|name| *name == to).expect("it was there");
+                let to = MACHINES.into_iter().find(|name| *name == to).expect("the host is known");
                 self.machines.insert(to, machine);
                 return;
             }
-            _ => panic!("nobody knows how to run `{}`", step.command),
+            _ => panic!("unsupported command `{}`", step.command),
         };
         assert!(
             fits(&step.shown, &said),
-            "`{}` says\n{said}\nand not\n{}",
+            "`{}` printed\n{said}\ninstead of\n{}",
             step.command,
             step.shown
         );
     }
 
-    /// Runs a command of the program, again until it succeeds: nodes may not be there yet.
+    /// Runs a `serverv2` command, retrying until it succeeds, because nodes may still be starting.
     async fn operate(
         &mut self,
         name: &str,
@@ -325,7 +327,7 @@ impl World {
         here: &[(String, String)],
         shown: &str,
     ) -> String {
-        // It has only looked, and says so.
+        // Without this flag, `recover` is a dry run and exits with code 2.
         let has_looked = args.contains(&"recover") && !args.contains(&"--lose-the-others");
         let code = if has_looked { 2 } else { 0 };
         let run = || async {
@@ -350,7 +352,7 @@ impl World {
         let (method, url) = match args {
             [url] => (Method::GET, url),
             ["-X", "POST", url] => (Method::POST, url),
-            _ => panic!("curl {args:?} is not known here"),
+            _ => panic!("unsupported arguments for curl: {args:?}"),
         };
         let path: Vec<&str> = url.splitn(4, '/').collect();
         let answer = Http::new(self.server(name), method, &format!("/{}", path[3])).send().await;
@@ -379,9 +381,9 @@ async fn a_cluster_is_backed_up_restored_and_recovered_as_its_page_says() {
     let mut world = World::formed("").await;
     let mut all = blocks(BACKUP);
     let stop = all.iter().position(|block| block.text.contains("systemctl stop"));
-    let recovery = all.split_off(stop.expect("first all are stopped"));
+    let recovery = all.split_off(stop.expect("the recovery section starts by stopping all nodes"));
     world.run_all(&all).await;
-    // The majority is lost.
+    // Lose the quorum.
     for name in ["game2", "game3"] {
         world.server(name).kill9();
     }
@@ -409,7 +411,7 @@ async fn every_command_of_the_manual_is_one_that_the_program_takes() {
                 commands.insert((words(&command), block.place.clone()));
             }
         }
-        // Those in the middle of a text, of which some are cut short.
+        // Also check inline commands, except abbreviated ones.
         let text = read(&page);
         let inline = text.split('`').filter(|it| it.starts_with("serverv2 ") && !it.contains('…'));
         let filled = inline.map(|text| {

@@ -1,5 +1,5 @@
-//! `/metrics` as Prometheus reads it: the text is well formed, the names are there, the numbers move with
-//! what players do, and nobody's id is among them (contract 1.3 and 8.6).
+//! Tests of `/metrics` as Prometheus scrapes it: the text is well formed, the expected names exist, the values follow
+//! player activity, and no player's id appears (contract 1.3 and 8.6).
 
 pub(crate) mod exposition;
 
@@ -14,7 +14,7 @@ use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
 use crate::harness::{Dial, Duel, Http, Server, connected_guest, eventually, guest};
 
-/// Names of the existing server that its dashboards ask for.
+/// Metric names of the Node server that existing dashboards query.
 const CONTRACT: [(&str, &str); 12] = [
     ("http_request_duration_seconds", "histogram"),
     ("http_requests_total", "counter"),
@@ -30,7 +30,7 @@ const CONTRACT: [(&str, &str); 12] = [
     ("nodejs_process_open_fds", "gauge"),
 ];
 
-/// The page as it is now, or was 200 ms ago.
+/// Scrapes the metrics page, which may be cached for 200 ms.
 pub(crate) async fn scrape(server: &Server) -> Page {
     let answer = Http::get(server, "/metrics").send().await;
     assert_eq!(answer.status, StatusCode::OK);
@@ -38,13 +38,13 @@ pub(crate) async fn scrape(server: &Server) -> Page {
     Page::parse(std::str::from_utf8(&answer.body).expect("the page is UTF-8"))
 }
 
-/// Scrapes until this series has this value at least.
+/// Scrapes until a series reaches at least this value.
 async fn reaches(server: &Server, series: &str, labels: &[(&str, &str)], least: f64) -> Page {
     let what = format!("{series}{labels:?} of {least}");
     eventually(&what, || scrape(server), |page| page.sum(series, labels) >= least).await
 }
 
-/// What stands in labels, by label.
+/// Returns the values of each label.
 fn label_values(page: &Page) -> BTreeMap<&str, BTreeSet<&str>> {
     let mut values = BTreeMap::<_, BTreeSet<_>>::new();
     for (label, value) in page.samples.iter().flat_map(|sample| &sample.labels) {
@@ -67,7 +67,7 @@ async fn the_names_of_the_contract_are_there_with_their_types_labels_and_buckets
     let create =
         [("method", "POST"), ("route", "/api/v1/auth/create-guest"), ("status_code", "200")];
     assert_eq!(page.sum("http_requests_total", &create), 1.0);
-    assert_eq!(page.sum("serverv2_http_requests_total", &create), 1.0, "the alias says the same");
+    assert_eq!(page.sum("serverv2_http_requests_total", &create), 1.0, "the alias must have the same value");
     let bounds: Vec<_> = page
         .of("http_request_duration_seconds_bucket", &create)
         .filter_map(|sample| sample.label("le"))
@@ -110,7 +110,7 @@ async fn the_numbers_move_when_guests_are_made_and_players_pair_and_fight() {
         ("serverv2_log_entry_size_bytes_sum", &[]),
         ("process_cpu_seconds_total", &[]),
     ] {
-        assert!(is(grows, labels) > before.sum(grows, labels), "{grows}{labels:?} grows");
+        assert!(is(grows, labels) > before.sum(grows, labels), "{grows}{labels:?} must increase");
     }
     assert!(
         is("process_open_fds", &[]) > 2.0
@@ -137,7 +137,7 @@ async fn a_socket_that_is_cut_is_counted_under_its_reason_once() {
     }
     let page = reaches(&server, "serverv2_sockets_cut_total", &[("reason", "flood")], 1.0).await;
     assert_eq!(page.sum("serverv2_sockets_cut_total", &[]), 1.0);
-    eventually("no socket", || scrape(&server), |page| page.sum("serverv2_sockets", &[]) == 0.0)
+    eventually("drop to zero sockets", || scrape(&server), |page| page.sum("serverv2_sockets", &[]) == 0.0)
         .await;
 }
 
@@ -153,7 +153,7 @@ async fn events_above_the_rate_are_counted() {
     let what = [("what", "socket_events")];
     let page = reaches(&server, "serverv2_rate_limited_total", &what, 10.0).await;
     let event = [("event", "getServerState")];
-    assert!(page.sum("serverv2_socket_events_total", &event) >= 10.0, "the refused are among them");
+    assert!(page.sum("serverv2_socket_events_total", &event) >= 10.0, "rejected events must be counted too");
 }
 
 #[tokio::test]
@@ -179,7 +179,7 @@ async fn nobodys_id_is_on_the_page_and_clients_cannot_make_up_series() {
     let before = reaches(&server, "battle_rooms_active", &[], 1.0).await;
     for made_up in ["one", "two", "three"] {
         Http::get(&server, &format!("/{made_up}/{}", duel.b.id)).send().await;
-        let method = hyper::Method::from_bytes(made_up.as_bytes()).expect("any word will do");
+        let method = hyper::Method::from_bytes(made_up.as_bytes()).expect("any token is a valid HTTP method");
         Http::new(&server, method, "/health").send().await;
     }
     let page = reaches(&server, "http_requests_total", &[("route", "none")], 3.0).await;
@@ -215,7 +215,7 @@ async fn many_scrapes_at_once_get_one_page_while_players_fight() {
     };
     let began = std::time::Instant::now();
     let (pages, (end, same)) = tokio::join!(scraping, duel.play(5, -1, false));
-    // One page in 200 ms at most, whatever else the machine was doing.
+    // At most one page is rendered per 200 ms, however busy the host is.
     let bound = began.elapsed().as_millis() / 200 + 1;
     assert!((pages.len() as u128) <= bound, "{} pages, {bound} at most", pages.len());
     assert_eq!(end.data, same.data);
@@ -261,13 +261,13 @@ async fn who_comes_back_to_a_battle_and_when_a_backup_was_made_is_counted() {
     let Duel { a, b, .. } = duel;
     a.client.cut();
     b.client.event("roomClosed").await;
-    eventually("one who came too late", || returned("too_late"), |count| *count > 0.5).await;
+    eventually("reconnect counted as too late", || returned("too_late"), |count| *count > 0.5).await;
 
     let backup =
         || async { scrape(&server).await.sum("serverv2_last_backup_timestamp_seconds", &[]) };
-    assert!(backup().await < 1.0, "there was none");
-    let folder = tempfile::tempdir().expect("make a folder");
+    assert!(backup().await < 1.0, "no backup has been made yet");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let to = folder.path().join("backup");
-    said(&operate(&server, &["backup", "--to", to.to_str().expect("a plain path")]).await);
-    eventually("the time of the backup", backup, |at| *at > 1.7e9).await;
+    said(&operate(&server, &["backup", "--to", to.to_str().expect("the path is valid UTF-8")]).await);
+    eventually("backup timestamp", backup, |at| *at > 1.7e9).await;
 }

@@ -1,5 +1,5 @@
-//! Names that lead to several machines, of which one has gone, as that of a service does whose machines come and go: the
-//! next one is used, by whatever a node speaks with.
+//! Tests of host names that resolve to several addresses, one of which is dead, as happens when a service's hosts
+//! change. Every outgoing client must fall back to the next address.
 
 use hyper::StatusCode;
 use serde_json::json;
@@ -41,5 +41,5 @@ async fn a_redis_is_found_behind_an_address_that_has_gone() {
     let url = format!("redis://{SHARED}:{}", redis.port());
     let server = known_to(Options::default()).env("REDIS_URL", &url).start().await;
     let told = || async { Http::get(&server, "/health").send().await.json()["cluster"].clone() };
-    eventually("its Redis", told, |told| told["status"] == "healthy").await;
+    eventually("healthy Redis connection", told, |told| told["status"] == "healthy").await;
 }

@@ -1,7 +1,7 @@
-//! The document of the REST API, held against what is really answered: by each described route, with every
-//! key and every code that was heard.
+//! Validates real responses against the OpenAPI document: every documented route, with every key and error code that it
+//! returns.
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "tests may panic on failure")]
 
 mod bans;
 mod company;
@@ -24,7 +24,7 @@ const POST: Method = Method::POST;
 const PUT: Method = Method::PUT;
 const DELETE: Method = Method::DELETE;
 
-/// One server and all that is asked of it: each route once with success, and with what it refuses.
+/// Exercises every route of one server, once successfully and with requests that it rejects.
 struct Round<'a> {
     document: &'a Document,
     server: &'a Server,
@@ -114,7 +114,7 @@ impl Round<'_> {
         }
     }
 
-    /// Of a server where guests need no token.
+    /// Uses a separate server on which guests need no token.
     async fn of_reports(&self) {
         let server = Server::start().await;
         let is = async |status: u16, path: &str| {
@@ -172,7 +172,7 @@ impl Round<'_> {
         }
     }
 
-    /// Gives the token of an admin.
+    /// Exercises the email routes and returns an admin token.
     async fn of_mail(&self) -> String {
         let (ann, email) = (&self.ann, "ann@game.example");
         let send = "/api/v1/email/send-verification-code";
@@ -211,7 +211,7 @@ impl Round<'_> {
 
         self.is(200, POST, send, with(&json!({"email": email, "purpose": "recover"}))).await;
         let mailed = || async { (self.relay.count(), self.relay.code_to(email).await) };
-        let (_, second) = eventually("the second mail", mailed, |(count, _)| *count == 2).await;
+        let (_, second) = eventually("second email", mailed, |(count, _)| *count == 2).await;
         let recover = "/api/v1/email/recover";
         let asked = |code: &str| with(&json!({"email": email, "code": code}));
         self.is(400, POST, recover, asked("000000")).await;
@@ -272,7 +272,7 @@ async fn all_that_is_answered_is_described() {
     round.of_data().await;
     round.of_unbinding(&token).await;
     round.of_tokens().await;
-    assert_eq!(document.heard(200), document.operations(), "each was asked with success");
+    assert_eq!(document.heard(200), document.operations(), "every operation must have succeeded at least once");
 }
 
 #[tokio::test]
@@ -295,7 +295,7 @@ async fn what_is_answered_out_of_cluster_mode_is_described() {
         .filter_map(|named| named.split_once(' '))
         .filter(|(_, path)| roots.iter().any(|root| path.starts_with(root)));
     let limited: Vec<_> = limited.collect();
-    // The first round spends what is allowed; whatever else is wrong with a request counts as well.
+    // The first round uses up the allowance. Invalid requests count towards it too.
     for round in 0..2 {
         for (method, path) in &limited {
             let method = Method::from_bytes(method.as_bytes()).unwrap();
@@ -315,12 +315,12 @@ async fn what_a_node_without_a_majority_answers_is_described() {
     trio.nodes[2].kill9();
     let server = &trio.nodes[0];
     let create = || document.ask(server, POST, "/api/v1/auth/create-guest", bare());
-    eventually("no new guests", create, |it| it.status == 503).await;
+    eventually("503 response to guest creation", create, |it| it.status == 503).await;
     for path in ["/health", "/cluster/status"] {
         document.ask(server, GET, path, bare()).await;
     }
     let assign = || document.ask(server, GET, "/api/v1/cluster/assign", bare());
-    eventually("no instance", assign, |it| it.status == 503).await;
+    eventually("503 response to instance assignment", assign, |it| it.status == 503).await;
     let rename = with(&json!({"playerId": id, "name": "Ann"}));
     let rename = document.ask(server, PUT, "/api/v1/auth/update-player-name", rename).await;
     assert_eq!(rename.status, 503);

@@ -1,5 +1,5 @@
-//! Clients that don't read what they ask for, in the middle of a battle: they are cut, whatever
-//! carries them, and their opponents see an ordinary disconnect.
+//! Tests of clients that stop reading during a battle. They are disconnected on any transport, and their opponents see
+//! an ordinary disconnect.
 
 use std::time::Duration;
 
@@ -9,26 +9,26 @@ use crate::harness::polling::Polling;
 use crate::harness::process::Options;
 use crate::harness::{DEADLINE, Fighter, Http, Raw, Server, eventually, guest, team};
 
-/// What slow readers may cost, over what the server needs with a battle.
+/// Maximum memory growth caused by slow readers, on top of a running battle.
 const GROWTH_KIB_MAX: u64 = 64 * 1024;
-/// Packets that may wait for one client.
+/// Maximum number of packets queued for one client.
 const QUEUE_PACKETS_MAX: usize = 1_024;
 const ASK: &str = r#"421["getState"]"#;
 const PONG: &str = r#"42["pong"]"#;
 
-/// A server on which a lost player has a second, and who asks a lot is no flooder.
+/// Starts a server with a grace period of one second and high event rate limits.
 async fn generous_server() -> Server {
     let options = Options::default().env("DISCONNECT_GRACE_PERIOD_TTL", "1");
     let options = options.env("SOCKET_EVENTS_PER_SECOND", "2000");
     options.env("SOCKET_EVENTS_BURST", "10000").start().await
 }
 
-/// The frame with which this player queues.
+/// Returns the frame with which this player joins the queue.
 fn join(id: &str) -> String {
     format!("420{}", json!(["joinMatchmaking", team::schema(1, id)]))
 }
 
-/// What every opponent of a player who is cut sees: it plays on, and wins by the ordinary rules.
+/// Asserts that the opponent of a disconnected player stays connected and wins by the ordinary rules.
 async fn assert_wins(honest: &Fighter) {
     let end = honest.message("BATTLE_END").await;
     assert_eq!(end.data, json!({"winner": honest.id, "reason": "surrender"}));
@@ -44,11 +44,11 @@ async fn a_websocket_player_who_asks_on_and_never_reads_is_cut_and_the_opponent_
 #[tokio::test]
 async fn a_websocket_player_who_reads_nothing_is_cut_before_the_queue_is_full() {
     let server = never_read(QUEUE_PACKETS_MAX - 100).await;
-    assert!(!server.says("reads too slowly"), "its queue was not full");
+    assert!(!server.says("reads too slowly"), "the outbox must not have been full");
 }
 
-/// A player answers every heartbeat, asks so often but never faster than it is served on a machine that
-/// is not very slow, and reads nothing: only that gives it away.
+/// Runs a player who replies to every heartbeat and sends up to `asks` requests, slowly enough for any reasonable host,
+/// but never reads. Only the failure to read can cause the disconnect.
 async fn never_read(asks: usize) -> Server {
     let server = generous_server().await;
     let honest = Fighter::new(&server, 0).await;
@@ -73,14 +73,14 @@ async fn never_read(asks: usize) -> Server {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(2 * DEADLINE, living).await.expect("a client that never reads is cut");
+    tokio::time::timeout(2 * DEADLINE, living).await.expect("a client that never reads is disconnected");
     assert_wins(&honest).await;
     let after = server.resident_kib();
     assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
     server
 }
 
-/// Two players in a running battle, one of them by polling.
+/// Starts a battle between two players, one of whom uses polling.
 async fn polling_duel(server: &Server) -> (Fighter, Polling<'_>) {
     let honest = Fighter::new(server, 0).await;
     let id = guest(server).await;
@@ -101,10 +101,10 @@ async fn a_polling_player_who_sends_and_never_polls_is_cut_and_the_opponent_wins
     let before = server.resident_kib();
     let mut asks = vec![ASK; 20];
     asks.push(PONG);
-    // Far beyond the packets that may wait for a client; each post is handled before the next.
+    // Keep sending until the outbox limit is exceeded. Each POST is handled before the next.
     let ask = || async { polling.post(&asks).await };
-    eventually("end of a session that is never polled", ask, |alive| !alive).await;
-    assert_eq!(polling.poll().await, None, "the session is unknown from then on");
+    eventually("disconnect of the session that never polls", ask, |alive| !alive).await;
+    assert_eq!(polling.poll().await, None, "the session must be unknown afterwards");
     assert_wins(&honest).await;
     let after = server.resident_kib();
     assert!(after < before + GROWTH_KIB_MAX, "memory grew from {before} to {after} KiB");
@@ -115,7 +115,7 @@ async fn a_polling_player_who_falls_silent_is_cut_and_the_opponent_wins_as_usual
     let server = generous_server().await;
     let (honest, polling) = polling_duel(&server).await;
     assert_wins(&honest).await;
-    assert_eq!(polling.poll().await, None, "its client would connect anew");
+    assert_eq!(polling.poll().await, None, "the session must be closed, so that the client reconnects");
 }
 
 #[tokio::test]
@@ -138,12 +138,12 @@ async fn a_websocket_that_began_as_polling_is_cut_like_any_other() {
     let silent = async {
         let polling = Polling::connect(&server, &query).await;
         let mut upgraded = Raw::upgrade(&server, &polling.session).await;
-        assert!(upgraded.is_cut_within(DEADLINE).await, "it never answered the heartbeat");
+        assert!(upgraded.is_cut_within(DEADLINE).await, "a socket that ignores heartbeats must be disconnected");
     };
     tokio::join!(flooding, silent);
     let online = || async {
         let status: Value = Http::get(&server, "/cluster/status").send().await.json();
         status["stats"]["players"]["connected"].clone()
     };
-    eventually("their goodbyes", online, |connected| *connected == 0).await;
+    eventually("closing of both sessions", online, |connected| *connected == 0).await;
 }

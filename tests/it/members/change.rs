@@ -1,4 +1,4 @@
-//! Growing, shrinking, replacing, and who leads.
+//! Tests of growing and shrinking a cluster, replacing nodes and transferring leadership.
 
 use super::{cluster, join, listens, status, voters};
 use crate::harness::cluster::Trio;
@@ -18,8 +18,8 @@ async fn a_cluster_grows_to_five_and_shrinks_again_and_no_battle_and_no_answer_i
     let mut asked = duel.attack_once(-1).await;
 
     let four = join(&mut trio, 4, 1).await;
-    assert_eq!(voters(&four).await, [1, 2, 3], "it is a learner");
-    // A learner carries players, their commands and their battles.
+    assert_eq!(voters(&four).await, [1, 2, 3], "node 4 must be a learner");
+    // A learner serves players, their commands and their battles.
     duel.a.reconnect(&four).await;
     assert_eq!(duel.a.client.resume().await["status"], "On");
     asked = duel.attack_once(asked).await;
@@ -31,14 +31,14 @@ async fn a_cluster_grows_to_five_and_shrinks_again_and_no_battle_and_no_answer_i
     asked = duel.attack_once(asked).await;
     callers.more(20).await;
 
-    // One of them may lead: it hands over first.
+    // A leader that is removed transfers leadership first.
     cluster(&trio.nodes[2], &["transfer-leader", "1"]).await;
     cluster(&trio.nodes[2], &["remove", "1"]).await;
     cluster(&five, &["remove", "2"]).await;
     assert_eq!(voters(&trio.nodes[2]).await, [3, 4, 5]);
     assert_eq!(status(&four).await["removed"], serde_json::json!([1, 2]));
     let (end, same) = duel.play(5, asked, true).await;
-    assert_eq!(end.data, same.data, "both saw the same end");
+    assert_eq!(end.data, same.data, "both players must see the same end");
     let told = callers.stop().await;
     assert_eq!(missing(&[four, five], &told).await, Vec::<String>::new());
 }
@@ -59,7 +59,7 @@ async fn a_lone_node_becomes_three_and_each_finds_the_others_by_the_membership()
     let mut first = node(1).start().await;
     let peers = |of: usize, and: usize| format!("{of}={},{and}={}", at(of), at(and));
     let mut second = node(2).env("PEERS", &peers(1, 2)).launch();
-    // The third knows nothing of the first.
+    // The third node's settings do not mention the first.
     let mut third = node(3).env("PEERS", &peers(2, 3)).launch();
     for (id, joining) in [(2, &mut second), (3, &mut third)] {
         let place = format!("{id}={}", at(id));
@@ -72,10 +72,10 @@ async fn a_lone_node_becomes_three_and_each_finds_the_others_by_the_membership()
     first.kill9();
     let duel = Duel::pair(Fighter::new(&second, 0).await, Fighter::new(&third, 1).await).await;
     duel.ready().await;
-    // Its own settings still say nothing of others.
+    // The first node's own settings still list no peers.
     first.restart().await;
     let leader = || async { status(&first).await["leader"].as_u64() };
-    eventually("who leads", leader, |leader| leader.is_some_and(|leader| leader != 1)).await;
+    eventually("new leader", leader, |leader| leader.is_some_and(|leader| leader != 1)).await;
 }
 
 #[tokio::test]
@@ -100,9 +100,9 @@ async fn a_learner_that_dies_is_counted_out_and_a_demoted_voter_goes_on_serving(
     let mut trio = Trio::start().await;
     let mut four = join(&mut trio, 4, 0).await;
     let healthy = || async { trio.stats(0).await["instances"]["healthy"].as_u64() };
-    eventually("four nodes", healthy, |healthy| *healthy == Some(4)).await;
+    eventually("count of four healthy nodes", healthy, |healthy| *healthy == Some(4)).await;
     four.kill9();
-    eventually("three nodes", healthy, |healthy| *healthy == Some(3)).await;
+    eventually("count of three healthy nodes", healthy, |healthy| *healthy == Some(3)).await;
     let leader = trio.leader(0).await;
     let said = cluster(&trio.nodes[0], &["demote", &(leader + 1).to_string()]).await;
     assert!(said.contains("is a learner"), "{said}");

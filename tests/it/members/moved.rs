@@ -1,4 +1,4 @@
-//! Nodes whose addresses change: the membership says where they are, and PEERS is for first contact.
+//! Tests of nodes whose addresses change. The membership is authoritative, and `PEERS` is for first contact.
 
 use super::{cluster, join, listens, status};
 use crate::harness::cluster::Trio;
@@ -9,7 +9,7 @@ fn place(id: usize, port: &Port) -> String {
     format!("{id}=127.0.0.1:{}", port.number)
 }
 
-/// Starts a node again where no other node expects it; it is told of these.
+/// Restarts a node at an address that no other node knows, with these other peers configured.
 async fn start_at(node: &mut Server, id: usize, port: &Port, others: &[String]) {
     let own = place(id, port);
     node.change("PEER_BIND", &format!("127.0.0.1:{}", port.number));
@@ -18,7 +18,7 @@ async fn start_at(node: &mut Server, id: usize, port: &Port, others: &[String]) 
     listens(&own).await;
 }
 
-/// Where this one is by its own PEERS, as at the first start.
+/// Returns a node's original peer entry.
 fn old(trio: &Trio, at: usize) -> String {
     format!("{}=127.0.0.1:{}", at + 1, trio.peer_port(at))
 }
@@ -68,17 +68,17 @@ async fn two_of_three_that_moved_lead_the_third_one_there_by_one_command_each() 
     for at in [1, 2] {
         trio.nodes[at].until_ready().await;
     }
-    // The first one knows only where they were, and one of them leads.
+    // The first node knows only the old addresses, and one of the moved nodes is the leader.
     for place in &moved {
         cluster(&trio.nodes[0], &["add", place]).await;
     }
     let ready = || async { Http::get(&trio.nodes[0], "/ready").send().await.status };
-    eventually("the third one", ready, |status| *status == 200).await;
+    eventually("readiness of the node that did not move", ready, |status| *status == 200).await;
     let (a, b) = (Fighter::new(&trio.nodes[0], 0).await, Fighter::new(&trio.nodes[1], 1).await);
     Duel::pair(a, b).await.ready().await;
     let members = status(&trio.nodes[0]).await["members"].clone();
     for (at, place) in moved.iter().enumerate() {
-        assert!(place.ends_with(members[at + 1]["address"].as_str().expect("a text")), "{members}");
+        assert!(place.ends_with(members[at + 1]["address"].as_str().expect("the address is a string")), "{members}");
     }
 }
 

@@ -1,4 +1,4 @@
-//! What is not done, and the codes that say why.
+//! Tests of rejected membership changes and their error codes.
 
 use super::{cluster, join, listens, voters};
 use crate::control::{operate, refused};
@@ -8,7 +8,7 @@ use crate::harness::jwt::SECRET;
 use crate::harness::ports::Port;
 use crate::harness::process::Options;
 
-/// A command of `cluster` is refused with this code, and with this text.
+/// Asserts that a `cluster` subcommand is rejected with this code and text.
 async fn refuses(server: &Server, command: &[&str], code: &str, text: &str) {
     let why = refused(&operate(server, &[&["cluster"], command].concat()).await);
     assert!(why.contains(&format!("({code})")) && why.contains(text), "{command:?}: {why}");
@@ -28,7 +28,7 @@ async fn no_majority_of_live_voters_is_given_away() {
         refuses(asked, &[change, &leads], "QUORUM_LOST", text).await;
     }
     assert_eq!(voters(asked).await, [1, 2, 3]);
-    // The dead one may go.
+    // The dead node can be removed.
     cluster(asked, &["remove", &(dead + 1).to_string()]).await;
     cluster(asked, &["demote", &lives]).await;
     refuses(asked, &["remove", &leads], "LAST_VOTER", "is the only voter").await;
@@ -91,7 +91,7 @@ async fn a_node_that_does_not_know_where_it_is_reached_takes_nobody_in() {
         .production()
         .env("JWT_SECRET", SECRET)
         .env("CLUSTER_SECRET", "a secret of three nodes");
-    // On all addresses, of which none is better than another.
+    // Bind to all interfaces, so that the node cannot tell which address to advertise.
     let lone = options
         .env("BIND_HOST", "0.0.0.0")
         .env("PEER_BIND", &format!("0.0.0.0:{}", port.number))

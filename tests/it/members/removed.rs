@@ -1,4 +1,4 @@
-//! Who was removed knows it, disturbs nobody, and does not come back.
+//! Tests that a removed node detects its removal, does not disrupt the cluster and cannot rejoin.
 
 use super::{cluster, join, listens, status, voters};
 use crate::control::{operate, refused};
@@ -33,26 +33,26 @@ async fn a_node_that_slept_through_its_removal_disturbs_nobody() {
     says_removed(&trio.nodes[gone]).await;
     is_cut(&client).await;
     let poll = "/socket.io/?EIO=4&transport=polling&playerId=x";
-    assert_eq!(Http::get(&trio.nodes[gone], poll).send().await.status, 503, "nobody is let in");
+    assert_eq!(Http::get(&trio.nodes[gone], poll).send().await.status, 503, "a removed node must accept no clients");
     let asked = duel.attack_once(asked).await;
     assert!(trio.nodes[gone].terminate().await.success());
 
     trio.nodes[gone].start_again();
     let says = || async { trio.nodes[gone].says(WHY) };
-    eventually("the same after a restart", says, |says| *says).await;
+    eventually("removal log line after the restart", says, |says| *says).await;
     assert!(!trio.nodes[gone].says("READY"));
     duel.attack_once(asked).await;
-    assert_eq!(status(&trio.nodes[leader]).await["term"], term, "nobody stood for election");
-    assert!(trio.nodes[gone].terminate().await.success(), "it waits, and can be stopped");
+    assert_eq!(status(&trio.nodes[leader]).await["term"], term, "no election may have occurred");
+    assert!(trio.nodes[gone].terminate().await.success(), "a removed node must keep running and stop cleanly");
     let healthy = || async { trio.stats(leader).await["instances"]["healthy"].as_u64() };
-    eventually("two nodes", healthy, |healthy| *healthy == Some(2)).await;
+    eventually("count of two healthy nodes", healthy, |healthy| *healthy == Some(2)).await;
 }
 
 #[tokio::test]
 async fn a_learner_that_is_removed_says_so_and_its_id_is_not_used_again() {
     let mut trio = Trio::start().await;
     let four = join(&mut trio, 4, 0).await;
-    // Asked of itself.
+    // Send the command to the node that is being removed.
     cluster(&four, &["remove", "4"]).await;
     says_removed(&four).await;
     drop(four);
@@ -73,7 +73,7 @@ async fn a_node_whose_disk_was_wiped_is_replaced_under_a_new_id() {
     trio.nodes[lost].start_afresh();
     let why = "Start the new folder under a new node id";
     let says = || async { trio.nodes[lost].says(why) };
-    eventually("the way out", says, |says| *says).await;
+    eventually("log line with the remedy", says, |says| *says).await;
     let place = format!("{}=127.0.0.1:{}", lost + 1, trio.peer_port(lost));
     let why = refused(&operate(&trio.nodes[leader], &["cluster", "add", &place]).await);
     assert!(why.contains("NODE_FOREIGN") && why.contains("has another data folder"), "{why}");
@@ -84,7 +84,7 @@ async fn a_node_whose_disk_was_wiped_is_replaced_under_a_new_id() {
     cluster(&four, &["remove", &(lost + 1).to_string()]).await;
     let voters = voters(&trio.nodes[leader]).await;
     assert!(voters.len() == 3 && voters.contains(&4), "{voters:?}");
-    // Any one may die again.
+    // The cluster again tolerates the loss of any one node.
     trio.nodes[leader].kill9();
     let duel = Duel::paired(&four).await;
     duel.ready().await;

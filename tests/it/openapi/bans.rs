@@ -1,4 +1,4 @@
-//! Bans, and a player's own data: each route once with success, and with what it refuses.
+//! Exercises the routes for bans and personal data, once successfully and with requests that they reject.
 
 use serde_json::json;
 
@@ -9,7 +9,7 @@ use crate::tokens::Holder;
 const BANS: &str = "/api/v1/bans";
 
 impl Round<'_> {
-    /// `token` is an admin's.
+    /// `token` must be an admin token.
     pub(super) async fn of_bans(&self, token: &str) {
         let bob = &self.bob;
         let form = |body| Asked { token: Some(token), ..with(&body) };
