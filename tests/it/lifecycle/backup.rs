@@ -147,7 +147,7 @@ async fn a_restored_cluster_knows_who_logged_out_and_what_was_fought_and_grows()
     first.kill9();
     for node in &nodes {
         let counts = || async { (verify(&left, node).await, verify(&stayed, node).await) };
-        eventually("only the revoked token to be rejected", counts, |counts| *counts == (401, 200)).await;
+        eventually("rejection of only the revoked token", counts, |counts| *counts == (401, 200)).await;
         assert_eq!(Http::get(node, &battles).send().await.json()["data"][0], report);
     }
     Duel::paired(&nodes[0]).await.ready().await;
@@ -222,14 +222,14 @@ async fn new_behaviour_waits_for_the_operator_and_then_forgets_nodes_that_left()
     let mut server = restored(&file, 7, options).await;
     server.restart().await;
     let due = || async { server.says("switches it on") };
-    eventually("the log line that an upgrade is available", due, |said| *said).await;
+    eventually("log line that an upgrade is available", due, |said| *said).await;
     let gone = || async { server.says("is counted out") };
-    eventually("the old nodes to be marked dead", gone, |said| *said).await;
+    eventually("log line that the old nodes are marked dead", gone, |said| *said).await;
     assert!(!server.says("is forgotten"), "an older build could not decode that command");
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("was 1 and is 7"), "{text}");
     let forgotten = || async { server.says("a node that has left is forgotten") };
-    eventually("the old nodes to be removed", forgotten, |said| *said).await;
+    eventually("removal of the old nodes", forgotten, |said| *said).await;
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
     assert!(text.contains("is 7 already"), "{text}");
 }

@@ -49,7 +49,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
     }
     let leader = trio.leader(2).await;
     let due = || async { trio.nodes[leader].says("switches it on") };
-    eventually("the log line that an upgrade is available", due, |said| *said).await;
+    eventually("log line that an upgrade is available", due, |said| *said).await;
     let (end, same) = duel.play(3, asked, true).await;
     assert_eq!(end.data, same.data);
     trio
@@ -67,7 +67,7 @@ async fn raised(trio: &mut Trio) {
     let refused = || async {
         [0, 2].map(|at| trio.nodes[at].says("it knows behaviour level 2")).contains(&true)
     };
-    eventually("the old node to be rejected", refused, |said| *said).await;
+    eventually("rejection of the old node", refused, |said| *said).await;
     assert!(trio.nodes[1].log().find(|line| line.starts_with("READY")).is_none());
     Duel::paired(&trio.nodes[0]).await.ready().await;
     trio.nodes[1].kill9();

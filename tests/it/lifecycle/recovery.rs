@@ -57,7 +57,7 @@ async fn a_survivor_goes_on_alone_with_everything_and_the_others_are_shut_out() 
 
     trio.nodes[other].start_again();
     let shut_out = || async { trio.nodes[other].says("it belongs to another cluster") };
-    eventually("the old member to be rejected", shut_out, |said| *said).await;
+    eventually("rejection of the old member", shut_out, |said| *said).await;
     duel.attack_once(asked).await;
     let status = Http::get(&trio.nodes[survivor], "/cluster/status").send().await.json();
     assert_eq!(status["raft"]["leader"], survivor as u64 + 1);

@@ -187,5 +187,5 @@ async fn waiting(server: &Server, most: usize) {
     let events: Vec<String> = (0..20 * most).map(event).collect();
     polling.post(&events.iter().map(String::as_str).collect::<Vec<_>>()).await;
     let over = || async { !polling.post(&["3"]).await };
-    eventually("the session to close", over, |over| *over).await;
+    eventually("closing of the session", over, |over| *over).await;
 }

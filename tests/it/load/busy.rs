@@ -56,7 +56,7 @@ async fn burst_without_a_majority(at_leader: bool) {
     assert_eq!(json!([joined["code"], joined["details"]]), refusal, "{joined}");
 
     hanging.iter().for_each(|node| node.unpause());
-    eventually("account creation to succeed", create, |answer| answer.status == 200).await;
+    eventually("successful account creation", create, |answer| answer.status == 200).await;
     one_more(node).await;
     // The queue has drained. Use only half of it, because the node makes its own requests, such as `CloseSession`.
     let wave = timeout(DEADLINE, join_all((0..WAITING_MAX / 2).map(|_| guest(node))));
@@ -78,15 +78,15 @@ async fn a_node_that_owes_too_many_goodbyes_lets_nobody_in_until_it_has_said_the
     trio.nodes[2].pause();
     let says = || async { Dial::player(node, &player).try_open().await.err() };
     let refused = Some("AUTHENTICATION_ERROR".to_owned());
-    eventually("a new socket to be rejected", says, |refusal| *refusal == refused).await;
+    eventually("rejection of a new socket", says, |refusal| *refusal == refused).await;
     assert_eq!(Http::get(node, "/health").send().await.status, 200);
 
     trio.nodes[1].unpause();
     trio.nodes[2].unpause();
     let says = || async { Dial::player(node, &player).try_open().await.err() };
-    eventually("a new socket to be accepted", says, Option::is_none).await;
+    eventually("accepted socket", says, Option::is_none).await;
     eventually(
-        "account creation to succeed",
+        "successful account creation",
         || Http::post(node, "/api/v1/auth/create-guest").send(),
         |answer| answer.status == 200,
     )
