@@ -1,10 +1,10 @@
-//! The application's own heartbeat (contract 3.4) and the periodic state (3.6).
+//! Tests of the application-level heartbeat (contract 3.4) and the periodic server state (3.6).
 
 use std::time::Duration;
 
 use crate::harness::{Server, connected_guest, eventually};
 
-/// A little more than the period.
+/// The heartbeat interval.
 const PERIOD: Duration = Duration::from_millis(5_000);
 
 #[tokio::test]
@@ -28,7 +28,7 @@ async fn a_socket_that_answers_pings_stays_and_a_silent_one_is_cut() {
     let lived = connected.elapsed();
     assert!(
         lived > Duration::from_millis(9_500),
-        "cut after {lived:?}, before the contract's 10 s"
+        "disconnected after {lived:?}, before the contract's 10 s"
     );
 
     let pings = lively.wait("third ping", count(3)).await;
@@ -42,7 +42,7 @@ async fn a_socket_that_answers_pings_stays_and_a_silent_one_is_cut() {
     assert!(!lively.is_closed());
     lively.settle().await;
     let online = || async { lively.ok("getServerState", &[]).await["onlinePlayers"].clone() };
-    eventually("the silent one is gone", online, |online| *online == 1).await;
+    eventually("the silent client is offline", online, |online| *online == 1).await;
 }
 
 #[tokio::test]
@@ -53,5 +53,5 @@ async fn everybody_is_told_the_server_state_periodically() {
     for key in ["onlinePlayers", "matchmakingQueue", "rooms", "playersInRooms"] {
         assert!(told.arg()[key].is_u64(), "{key} in {}", told.raw);
     }
-    assert!(told.arg().get("status").is_none(), "it is not in an envelope: {}", told.raw);
+    assert!(told.arg().get("status").is_none(), "the state must not be in an envelope: {}", told.raw);
 }

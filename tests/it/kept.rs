@@ -1,19 +1,19 @@
-//! The two places in which a server can keep its players; what a client may rely on is the same.
+//! The two kinds of account storage. Clients must see the same behaviour with both.
 
 use crate::harness::Server;
 use crate::harness::postgres::Database;
 use crate::harness::process::Options;
 
-/// Where the players of a test's servers are.
+/// The account storage of a test's servers.
 pub(crate) enum Kept {
-    /// In the cluster's own records.
+    /// The cluster's own records.
     InTheCluster,
-    /// In a database.
+    /// A PostgreSQL database.
     InPostgres(Database),
 }
 
 impl Kept {
-    /// These options, with players kept there.
+    /// Configures these options to use this storage.
     pub(crate) fn by(&self, options: Options) -> Options {
         match self {
             Self::InTheCluster => options,
@@ -21,13 +21,13 @@ impl Kept {
         }
     }
 
-    /// A server with no other setting.
+    /// Starts a server with this storage and default settings.
     pub(crate) async fn start(&self) -> Server {
         self.by(Options::default()).start().await
     }
 }
 
-/// Makes two tests of each of these, which take a [`Kept`].
+/// Generates one test per storage for each named function, which takes a [`Kept`].
 macro_rules! wherever_players_are_kept {
     ($($name:ident)*) => {
         mod embedded {

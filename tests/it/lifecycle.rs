@@ -1,4 +1,4 @@
-//! The life of a cluster: backed up and restored, recovered from one survivor, upgraded node by node.
+//! Cluster lifecycle tests: backup and restore, recovery from one surviving node, and rolling upgrades.
 
 mod backup;
 mod mixed;
@@ -13,13 +13,13 @@ use crate::harness::eventually;
 use crate::harness::process::run_to_end;
 use crate::metrics::scrape;
 
-/// Runs a command on a folder to its end.
+/// Runs a command on a data directory until it exits.
 async fn on_folder(folder: &std::path::Path, command: &[&str]) -> Output {
-    let folder = folder.to_str().expect("a temporary folder has a plain path");
+    let folder = folder.to_str().expect("the temporary directory's path is valid UTF-8");
     run_to_end(&[command, &["--data-dir", folder]].concat(), &[]).await
 }
 
-/// Waits until every node has applied what any has.
+/// Waits until all nodes have the same applied index.
 async fn settled(nodes: &[Server]) {
     let applied = || async {
         let mut all = Vec::new();
@@ -28,7 +28,7 @@ async fn settled(nodes: &[Server]) {
         }
         all
     };
-    eventually("the same everywhere", applied, |all| all.windows(2).all(|two| two[0] == two[1]))
+    eventually("the same applied index on all nodes", applied, |all| all.windows(2).all(|two| two[0] == two[1]))
         .await;
 }
 

@@ -1,24 +1,24 @@
-//! Applies the deltas of contract 5.6 the way every client does: old values are not looked at, a
-//! missing delta is no change.
+//! Applies the deltas of contract 5.6 as every client does: old values are ignored, and a missing delta means no
+//! change.
 //!
-//! Stricter than clients in one thing: a delta that points at something that is not there is an
-//! error, since then no client state can be right.
+//! It is stricter than clients in one respect: a delta that refers to a missing value is an error, because no client's
+//! state could then be correct.
 
 use serde_json::{Map, Value};
 
-/// Changes `state` as the delta says.
+/// Applies a delta to `state`.
 pub(crate) fn apply(state: &mut Value, delta: &Value) -> Result<(), String> {
     match delta {
         Value::Object(fields) if fields.get("_t") == Some(&Value::from("a")) => {
             let items = state
                 .as_array_mut()
-                .ok_or_else(|| format!("array delta for something else: {delta}"))?;
+                .ok_or_else(|| format!("array delta for a non-array: {delta}"))?;
             apply_array(items, fields)
         }
         Value::Object(fields) => {
             let object = state
                 .as_object_mut()
-                .ok_or_else(|| format!("object delta for something else: {delta}"))?;
+                .ok_or_else(|| format!("object delta for a non-object: {delta}"))?;
             fields.iter().try_for_each(|(key, change)| apply_key(object, key, change))
         }
         Value::Array(_) => match replacement(delta)? {
@@ -39,17 +39,17 @@ fn apply_key(object: &mut Map<String, Value>, key: &str, change: &Value) -> Resu
                 object.insert(key.to_owned(), value);
             }
             None => {
-                object.remove(key).ok_or_else(|| format!("{key} was removed but never there"))?;
+                object.remove(key).ok_or_else(|| format!("removal of missing key {key}"))?;
             }
         }
         return Ok(());
     }
     let inner =
-        object.get_mut(key).ok_or_else(|| format!("nested change of {key}, which is not there"))?;
+        object.get_mut(key).ok_or_else(|| format!("nested change of missing key {key}"))?;
     apply(inner, change).map_err(|why| format!("{key}: {why}"))
 }
 
-/// The new value of a leaf change; `None` when it removes.
+/// Returns the new value of a leaf change, or `None` for a removal.
 fn replacement(change: &Value) -> Result<Option<Value>, String> {
     match change.as_array().map(Vec::as_slice) {
         Some([new] | [_, new]) => Ok(Some(new.clone())),
@@ -74,11 +74,12 @@ fn apply_array(items: &mut Vec<Value>, fields: &Map<String, Value>) -> Result<()
             modified.push((index(key)?, change));
         }
     }
-    // Old indexes count in the old array, so from the end; new ones in the new array, so from the start.
+    // Removal indexes refer to the old array, so apply them from the end. Insertion indexes refer to the new array, so
+    // apply them from the start.
     removed.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
     for (at, change) in removed {
         if at >= items.len() {
-            return Err(format!("removed element {at} was never there"));
+            return Err(format!("removal of missing element {at}"));
         }
         let element = items.remove(at);
         if change[2] == 3 {
@@ -95,7 +96,7 @@ fn apply_array(items: &mut Vec<Value>, fields: &Map<String, Value>) -> Result<()
     }
     for (at, change) in modified {
         let element =
-            items.get_mut(at).ok_or_else(|| format!("changed element {at} is not there"))?;
+            items.get_mut(at).ok_or_else(|| format!("change of missing element {at}"))?;
         apply(element, change).map_err(|why| format!("[{at}]: {why}"))?;
     }
     Ok(())
@@ -107,7 +108,7 @@ mod tests {
     use super::*;
 
     fn patched(mut state: Value, delta: &Value) -> Value {
-        apply(&mut state, delta).expect("the delta fits");
+        apply(&mut state, delta).expect("the delta applies");
         state
     }
 

@@ -1,4 +1,4 @@
-//! A real pooler of a test's own, Debian's `pgbouncer`, with its default settings as far as it can.
+//! A real connection pooler for one test: Debian's `pgbouncer`, with default settings where possible.
 
 use std::process::{Child, Command, Stdio};
 
@@ -6,7 +6,7 @@ use super::eventually;
 use super::ports::Port;
 use super::postgres::{Database, PASSWORD, as_somebody, give};
 
-/// A started pooler; gone with its handle.
+/// A running pooler. It is killed when this is dropped.
 pub(crate) struct PgBouncer {
     child: Child,
     port: Port,
@@ -14,12 +14,12 @@ pub(crate) struct PgBouncer {
 }
 
 impl PgBouncer {
-    /// One before this database, with these lines more in its settings.
+    /// Starts a pooler in front of this database, with `settings` appended to its configuration.
     pub(crate) async fn before(database: &Database, settings: &str) -> Self {
-        let (folder, port) = (tempfile::tempdir().expect("make a folder"), Port::take());
+        let (folder, port) = (tempfile::tempdir().expect("create a directory"), Port::take());
         let write = |name: &str, text: &str| {
             let path = folder.path().join(name);
-            std::fs::write(&path, text).expect("write its settings");
+            std::fs::write(&path, text).expect("write the configuration");
             give(&path);
         };
         give(folder.path());
@@ -31,7 +31,7 @@ impl PgBouncer {
              auth_file = users.txt\n{settings}\n"
         );
         write("pgbouncer.ini", &text);
-        let log = std::fs::File::create(folder.path().join("log")).expect("make its log");
+        let log = std::fs::File::create(folder.path().join("log")).expect("create the log file");
         let mut command = Command::new("/usr/sbin/pgbouncer");
         let child = as_somebody(&mut command)
             .arg("pgbouncer.ini")
@@ -44,11 +44,11 @@ impl PgBouncer {
         let this = Self { child, port, _folder: folder };
         let through = this.database(database);
         let answers = || async { through.try_sql("select 1").is_ok() };
-        eventually("an answer through PgBouncer", answers, |answers| *answers).await;
+        eventually("a response through PgBouncer", answers, |answers| *answers).await;
         this
     }
 
-    /// The database as it is seen through the pooler.
+    /// Returns the database as accessed through the pooler.
     pub(crate) fn database(&self, database: &Database) -> Database {
         database.through(self.port.number)
     }

@@ -1,19 +1,19 @@
-//! A client that speaks Engine.IO by polling only, one request at a time.
+//! An Engine.IO client that uses only HTTP long-polling, one request at a time.
 
 use super::{Http, Server};
 
-/// What stands between two packets of a body.
+/// Separator between the packets in a body.
 const SEPARATOR: char = '\u{1e}';
 
 /// A polling session.
 pub(crate) struct Polling<'a> {
     server: &'a Server,
-    /// Its Engine.IO id, which is its socket id, too.
+    /// The Engine.IO session id, which is also the socket id.
     pub(crate) session: String,
 }
 
 impl<'a> Polling<'a> {
-    /// Opens a session; `query` ends in `&`.
+    /// Opens a session. `query` must end in `&`.
     pub(crate) async fn open(server: &'a Server, query: &str) -> Self {
         let path = format!("/socket.io/?{query}EIO=4&transport=polling");
         let answer = Http::get(server, &path).send().await;
@@ -25,28 +25,28 @@ impl<'a> Polling<'a> {
     /// Opens a session and joins the namespace.
     pub(crate) async fn connect(server: &'a Server, query: &str) -> Self {
         let polling = Self::open(server, query).await;
-        assert!(polling.post(&["40"]).await, "the server takes the CONNECT packet");
+        assert!(polling.post(&["40"]).await, "the server accepts the CONNECT packet");
         polling.poll_until("40").await;
         polling
     }
 
-    /// Sends packets; false if there is no such session any more.
+    /// Sends packets. Returns false if the session no longer exists.
     pub(crate) async fn post(&self, packets: &[&str]) -> bool {
         let body = packets.join(&SEPARATOR.to_string());
         Http::post(self.server, &self.path()).text(body).send().await.status.is_success()
     }
 
-    /// Polls once; `None` if there is no such session any more.
+    /// Polls once. Returns `None` if the session no longer exists.
     pub(crate) async fn poll(&self) -> Option<Vec<String>> {
         let answer = Http::get(self.server, &self.path()).send().await;
         let body = String::from_utf8_lossy(&answer.body).into_owned();
         answer.status.is_success().then(|| body.split(SEPARATOR).map(str::to_owned).collect())
     }
 
-    /// Polls until a packet begins so, answering the application's heartbeat.
+    /// Polls until a packet starts with `wanted`, replying to the application's heartbeat meanwhile.
     pub(crate) async fn poll_until(&self, wanted: &str) {
         loop {
-            let packets = self.poll().await.expect("the session lives");
+            let packets = self.poll().await.expect("the session is still open");
             if packets.iter().any(|packet| packet.starts_with(r#"42["ping""#)) {
                 self.post(&[r#"42["pong"]"#]).await;
             }

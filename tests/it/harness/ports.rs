@@ -1,11 +1,11 @@
-//! Ports that must be known before anybody listens on them.
+//! Reserves ports that must be known before a server listens on them.
 
 use std::fs::File;
 use std::net::TcpListener;
 
 const PORTS: std::ops::Range<u16> = 20_000..30_000;
 
-/// A port of ours for as long as this lives: other tests see the lock.
+/// A port that stays reserved until this is dropped. A file lock excludes other tests.
 pub(crate) struct Port {
     pub(crate) number: u16,
     _lock: File,
@@ -14,8 +14,8 @@ pub(crate) struct Port {
 impl Port {
     pub(crate) fn take() -> Self {
         let folder = std::env::temp_dir().join("serverv2-test-ports");
-        std::fs::create_dir_all(&folder).expect("make the folder of port locks");
-        let first = PORTS.start + u16::try_from(std::process::id() % 10_000).expect("it is small");
+        std::fs::create_dir_all(&folder).expect("create the directory for port locks");
+        let first = PORTS.start + u16::try_from(std::process::id() % 10_000).expect("fits in u16");
         let mut candidates = (first..PORTS.end).chain(PORTS.start..first);
         let free = candidates.find_map(|number| {
             let lock = File::create(folder.join(number.to_string())).ok()?;

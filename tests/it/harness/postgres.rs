@@ -1,10 +1,10 @@
-//! A real PostgreSQL of the tests' own, from Debian's package: a private folder, a port of 127.0.0.1.
+//! A real PostgreSQL server for tests, from Debian's package, with a private directory and a port on 127.0.0.1.
 //!
-//! Promises: it is killed and its folder removed when its handle is dropped, and also when the test's own
-//! process is killed (a small guard waits for the pipe to it to close). The shared one is there for as long
-//! as the tests run, and gives each test a database of its own.
+//! The server is killed and its directory removed when its handle is dropped, and also when the test process is killed
+//! (a small guard process waits for its pipe to close). The shared server runs for as long as the tests do, and gives
+//! each test its own database.
 //!
-//! PostgreSQL refuses to run as root: then it runs as the user `postgres`, whom the package has made.
+//! PostgreSQL refuses to run as root. In that case it runs as the user `postgres`, which the package creates.
 
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
@@ -17,11 +17,11 @@ use super::eventually;
 use super::ports::Port;
 use super::process::{Options, signal};
 
-/// The password of the database's owner: a test looks for it in logs and answers.
+/// The database owner's password. Tests check that it does not appear in logs or responses.
 pub(crate) const PASSWORD: &str = "nobody-may-read-this";
 const OWNER: &str = "owner";
 
-/// A started server.
+/// A PostgreSQL server.
 pub(crate) struct Postgres {
     folder: PathBuf,
     port: Port,
@@ -31,15 +31,15 @@ pub(crate) struct Postgres {
 }
 
 impl Postgres {
-    /// One of the caller's own, which may be killed.
+    /// Starts a dedicated server, which the caller may kill.
     pub(crate) async fn start() -> Self {
         Self::start_with(&[]).await
     }
 
-    /// A folder, a port, and somebody who sees to it that nothing is left.
+    /// Creates the directory, reserves a port, and starts the cleanup guard.
     fn prepare() -> Self {
         let folder = made_folder();
-        // Removes what is left once the pipe to it closes, which the kernel does when this process ends.
+        // The guard cleans up once its pipe closes, which happens when this process exits.
         let script = "read -r _; test -f \"$0/data/postmaster.pid\" && \
             kill -s QUIT \"$(head -n 1 \"$0/data/postmaster.pid\")\"; sleep 1; rm -rf -- \"$0\"";
         let guard = Command::new("/bin/sh")
@@ -55,7 +55,7 @@ impl Postgres {
         Self { folder, port: Port::take(), server: None, guard, databases }
     }
 
-    /// One with these settings of `postgresql.conf`.
+    /// Starts a dedicated server with these `postgresql.conf` settings.
     pub(crate) async fn start_with(settings: &[&str]) -> Self {
         let mut this = Self::prepare();
         let folder = &this.folder;
@@ -74,27 +74,27 @@ impl Postgres {
         assert!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
         for setting in settings {
             let path = folder.join("data/postgresql.conf");
-            let text = std::fs::read_to_string(&path).expect("initdb has written it");
-            std::fs::write(&path, format!("{text}\n{setting}\n")).expect("it can be changed");
+            let text = std::fs::read_to_string(&path).expect("initdb created postgresql.conf");
+            std::fs::write(&path, format!("{text}\n{setting}\n")).expect("write postgresql.conf");
         }
         this.start_again().await;
         this
     }
 
-    /// Its data folder.
+    /// Returns the data directory.
     pub(crate) fn data(&self) -> PathBuf {
         self.folder.join("data")
     }
 
-    /// Where it listens.
+    /// Returns the port.
     pub(crate) fn port(&self) -> u16 {
         self.port.number
     }
 
-    /// Starts it after [`Self::kill`].
+    /// Starts the server, for example after [`Self::kill`].
     pub(crate) async fn start_again(&mut self) {
-        assert!(self.server.is_none(), "it is running");
-        let log = std::fs::File::create(self.folder.join("log")).expect("make its log");
+        assert!(self.server.is_none(), "the server is already running");
+        let log = std::fs::File::create(self.folder.join("log")).expect("create the log file");
         let server = as_owner("postgres")
             .arg("-D")
             .arg(self.data())
@@ -116,34 +116,34 @@ impl Postgres {
             .expect("start postgres");
         self.server = Some(server);
         let answers = || async { self.psql("postgres", "select 1").is_ok() };
-        eventually("an answer of PostgreSQL", answers, |answers| *answers).await;
+        eventually("a response from PostgreSQL", answers, |answers| *answers).await;
     }
 
-    /// Ends it at once, without a word to its clients but that they are cut.
+    /// Stops the server immediately, dropping its client connections.
     pub(crate) fn kill(&mut self) {
         self.end("QUIT");
     }
 
     fn end(&mut self, by: &str) {
-        let mut server = self.server.take().expect("it is running");
+        let mut server = self.server.take().expect("the server is running");
         signal(by, server.id());
-        server.wait().expect("it is our child");
+        server.wait().expect("wait for the child process");
     }
 
-    /// Ends it in peace: its clients are told.
+    /// Shuts the server down cleanly, notifying its clients.
     pub(crate) fn stop(&mut self) {
         self.end("INT");
     }
 
-    /// Starts it after [`Self::stop`] as a standby: it answers, and takes no writes.
+    /// Starts the server as a read-only standby, after [`Self::stop`].
     pub(crate) async fn start_as_standby(&mut self) {
-        std::fs::write(self.data().join("standby.signal"), "").expect("write it");
+        std::fs::write(self.data().join("standby.signal"), "").expect("write standby.signal");
         self.start_again().await;
     }
 
-    /// Another server with all that this one holds, which must not run meanwhile.
+    /// Starts another server with a copy of this one's data. This one must be stopped.
     pub(crate) async fn copy(&self) -> Self {
-        assert!(self.server.is_none(), "it is running");
+        assert!(self.server.is_none(), "the server is still running");
         let mut copy = Self::prepare();
         let mut command = Command::new("cp");
         let data = copy.data();
@@ -153,11 +153,11 @@ impl Postgres {
         copy
     }
 
-    /// A fresh database.
+    /// Creates a fresh database.
     pub(crate) fn database(&self) -> Database {
         let number = self.databases.fetch_add(1, Ordering::Relaxed);
         let name = format!("game{number}");
-        self.psql("postgres", &format!("create database {name}")).expect("it is made");
+        self.psql("postgres", &format!("create database {name}")).expect("create the database");
         let url = format!("postgres://{OWNER}:{PASSWORD}@127.0.0.1:{}/{name}", self.port.number);
         Database { url, name, port: self.port.number }
     }
@@ -185,45 +185,45 @@ impl Drop for Postgres {
     }
 }
 
-/// A database of one test.
+/// A database for one test.
 #[derive(Clone)]
 pub(crate) struct Database {
-    /// Its connection string, password included.
+    /// The connection string, including the password.
     pub(crate) url: String,
     name: String,
     pub(crate) port: u16,
 }
 
 impl Database {
-    /// One in the server that all tests share.
+    /// Creates a database on the server that all tests share.
     pub(crate) async fn fresh() -> Self {
         static SHARED: OnceLock<Postgres> = OnceLock::new();
         static STARTING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
         let _turn = STARTING.lock().await;
         if SHARED.get().is_none() {
             let started = Postgres::start().await;
-            assert!(SHARED.set(started).is_ok(), "nobody else starts it");
+            assert!(SHARED.set(started).is_ok(), "the shared server is started only once");
         }
-        SHARED.get().expect("it was started").database()
+        SHARED.get().expect("the shared server was started").database()
     }
 
-    /// A server's options, keeping its players here.
+    /// Configures a server to store its accounts in this database.
     pub(crate) fn used_by(&self, options: Options) -> Options {
         options.env("DATABASE_URL", &self.url)
     }
 
-    /// The same as it is reached through another port.
+    /// Returns the same database, accessed through another port.
     pub(crate) fn through(&self, port: u16) -> Self {
         let url = self.url.replace(&format!(":{}/", self.port), &format!(":{port}/"));
         Self { url, name: self.name.clone(), port }
     }
 
-    /// What a statement gives, or the problem.
+    /// Runs a statement and returns its output or its error.
     pub(crate) fn try_sql(&self, sql: &str) -> Result<String, String> {
         psql(self.port, &self.name, sql)
     }
 
-    /// What a statement gives: columns separated by `|`, rows by line breaks.
+    /// Runs a statement and returns its output, with columns separated by `|` and rows by newlines.
     #[track_caller]
     pub(crate) fn sql(&self, sql: &str) -> String {
         psql(self.port, &self.name, sql).unwrap_or_else(|error| panic!("{sql}: {error}"))
@@ -244,14 +244,14 @@ fn psql(port: u16, database: &str, sql: &str) -> Result<String, String> {
     }
 }
 
-/// A program of the newest PostgreSQL here, to be run by somebody who is not root.
+/// Returns a command for a program of the newest installed PostgreSQL, which runs as a non-root user.
 fn as_owner(program: &str) -> Command {
     let mut command = Command::new(bin().join(program));
     as_somebody(&mut command).env_clear().env("PATH", "/usr/bin:/bin").env("LC_ALL", "C");
     command
 }
 
-/// Lets a program that refuses to run as root run as the user whom PostgreSQL has.
+/// Makes a command run as the `postgres` user if the tests run as root.
 pub(crate) fn as_somebody(command: &mut Command) -> &mut Command {
     match somebody() {
         Some((uid, gid)) => command.uid(uid).gid(gid),
@@ -259,7 +259,7 @@ pub(crate) fn as_somebody(command: &mut Command) -> &mut Command {
     }
 }
 
-/// Debian keeps the programs out of the path, a folder for each version.
+/// Returns the newest version's `bin` directory. Debian keeps these programs out of `PATH`.
 fn bin() -> PathBuf {
     let versions = std::fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
     let newest = versions.max_by_key(|entry| {
@@ -268,7 +268,7 @@ fn bin() -> PathBuf {
     newest.map(|entry| entry.path().join("bin")).expect("`make setup` installs PostgreSQL")
 }
 
-/// Whom the programs run as, where that is not who we are.
+/// Returns the uid and gid of the `postgres` user, if the tests run as root.
 fn somebody() -> Option<(u32, u32)> {
     let id = |args: &[&str]| -> u32 {
         let output = Command::new("id").args(args).output().expect("run id");
@@ -280,14 +280,14 @@ fn somebody() -> Option<(u32, u32)> {
 
 fn made_folder() -> PathBuf {
     let folder = tempfile::Builder::new().prefix("serverv2-postgres-").tempdir();
-    let folder = folder.expect("make a temporary folder").keep();
+    let folder = folder.expect("create a temporary directory").keep();
     give(&folder);
     folder
 }
 
-/// Makes it theirs whom PostgreSQL runs as.
+/// Changes a path's owner to the user that PostgreSQL runs as.
 pub(crate) fn give(path: &Path) {
     if let Some((uid, gid)) = somebody() {
-        chown(path, Some(uid), Some(gid)).expect("give it away");
+        chown(path, Some(uid), Some(gid)).expect("change the owner");
     }
 }

@@ -1,9 +1,8 @@
-//! One server as an operator starts it: the real binary, a process of its own, a temporary folder.
+//! Runs a server as an operator would: the real binary, in its own process, with a temporary directory.
 //!
-//! Promises: the process is killed and reaped when its handle is dropped, also when the test fails,
-//! and also when the test's own process is killed (a small guard waits for the pipe to it to
-//! close). The environment is empty but for what a test sets, so a setting of the machine that runs
-//! the tests changes nothing. A server that panics fails the test that started it.
+//! The process is killed and reaped when its handle is dropped, even if the test fails. It is also killed when the test
+//! process is killed (a small guard process waits for its pipe to close). The environment contains only what the test
+//! sets, so the host's settings have no effect. A server panic fails the test that started it.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -21,42 +20,42 @@ use super::powercut::PowerCut;
 use super::{DEADLINE, eventually};
 
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_serverv2");
-/// In every line that tells of a panic: the server's own, and those of the standard library before its log is there.
+/// Appears in every panic message: the server's own, and the standard library's before logging is set up.
 const PANIC: &str = "panicked";
 
-/// How a server is started.
+/// Options for starting a server.
 #[derive(Clone, Default)]
 pub(crate) struct Options {
     /// `run` instead of `dev`.
     production: bool,
     env: Vec<(String, String)>,
     args: Vec<String>,
-    /// On a disk that can lose what was not synced.
+    /// Whether to use a disk that can lose unsynced writes.
     mortal_disk: bool,
-    /// Panics that tell of one of these are the caller's to count.
+    /// Panics whose message contains one of these strings are left to the caller.
     may_panic: &'static [&'static str],
-    /// On a disk that can be made to fail.
+    /// Whether to use a disk with fault injection.
     faulty_disk: bool,
-    /// Limits at its start, as `ulimit` takes them.
+    /// Resource limits, as `ulimit` arguments.
     limits: Vec<String>,
     /// Another build of the server.
     binary: Option<PathBuf>,
 }
 
 impl Options {
-    /// Puts its folder on a disk that [`Server::roll_back_disk`] can be used with.
+    /// Puts the data directory on a disk that supports [`Server::roll_back_disk`].
     pub(crate) fn on_mortal_disk(mut self) -> Self {
         self.mortal_disk = true;
         self
     }
 
-    /// A panic fails no test if its line has one of these words; whoever says so looks at [`Server::says`].
+    /// Tolerates panics whose message contains one of these strings. The caller checks for them with [`Server::says`].
     pub(crate) fn may_panic(mut self, telling: &'static [&'static str]) -> Self {
         self.may_panic = telling;
         self
     }
 
-    /// Puts its folder on a disk that [`Server::disk`] can make fail.
+    /// Puts the data directory on a disk into which [`Server::disk`] can inject faults.
     pub(crate) fn on_faulty_disk(mut self) -> Self {
         self.faulty_disk = true;
         self
@@ -74,19 +73,19 @@ impl Options {
         self
     }
 
-    /// Starts with this soft limit of open files.
+    /// Sets the soft limit on open files.
     pub(crate) fn open_files(mut self, limit: u32) -> Self {
         self.limits.push(format!("-Sn {limit}"));
         self
     }
 
-    /// Starts with this limit of open files, soft and hard.
+    /// Sets the soft and hard limits on open files.
     pub(crate) fn open_files_at_most(mut self, limit: u32) -> Self {
         self.limits.push(format!("-n {limit}"));
         self
     }
 
-    /// Starts with so much memory that it may write to; it dies when it wants more.
+    /// Limits the process's writable memory. It dies if it needs more.
     pub(crate) fn memory_mib(mut self, limit: u32) -> Self {
         self.limits.push(format!("-d {}", limit * 1024));
         self
@@ -98,7 +97,7 @@ impl Options {
         self
     }
 
-    /// A server that is not started yet, on a folder that somebody else has made.
+    /// Returns a server that is not started yet, on an existing directory.
     pub(crate) fn on(self, folder: tempfile::TempDir) -> Server {
         let disk = self.mortal_disk.then(PowerCut::new);
         Server { options: self, folder, disk, faulty: None, process: None }
@@ -110,16 +109,16 @@ impl Options {
         self
     }
 
-    /// Starts the server and waits until it says where it listens.
+    /// Starts the server and waits until it prints its `READY` line.
     pub(crate) async fn start(self) -> Server {
         let mut server = self.launch();
         server.until_ready().await;
         server
     }
 
-    /// Starts the server, which may never be ready.
+    /// Starts the server without waiting for it to become ready.
     pub(crate) fn launch(self) -> Server {
-        let folder = tempfile::tempdir().expect("make a temporary folder");
+        let folder = tempfile::tempdir().expect("create a temporary directory");
         let disk = self.mortal_disk.then(PowerCut::new);
         let faulty = self.faulty_disk.then(FaultyDisk::new);
         let mut server = Server { options: self, folder, disk, faulty, process: None };
@@ -127,7 +126,7 @@ impl Options {
         server
     }
 
-    /// Runs to the end of a start that must fail.
+    /// Runs a server whose startup must fail, and returns its output.
     pub(crate) async fn run_to_end(self) -> Output {
         let command = if self.production { "run" } else { "dev" };
         let mut args = vec![command, "--port", "0", "--data-dir", "."];
@@ -137,7 +136,7 @@ impl Options {
     }
 }
 
-/// A started server and its folder.
+/// A server process and its data directory.
 pub(crate) struct Server {
     options: Options,
     folder: tempfile::TempDir,
@@ -147,139 +146,140 @@ pub(crate) struct Server {
 }
 
 impl Server {
-    /// Starts `serverv2 dev` with no setting but a free port and a temporary folder.
+    /// Starts `serverv2 dev` with default settings, a free port and a temporary directory.
     pub(crate) async fn start() -> Self {
         Options::default().start().await
     }
 
-    /// A server with settings.
+    /// Returns options with one environment variable set.
     pub(crate) fn with(name: &str, value: &str) -> Options {
         Options::default().env(name, value)
     }
 
-    /// Where it listens.
+    /// Returns the HTTP socket address.
     pub(crate) fn address(&self) -> SocketAddr {
         address_of(&self.ready()["http"])
     }
 
-    /// What it said when it was ready.
+    /// Returns the JSON of the `READY` line.
     pub(crate) fn ready(&self) -> &Value {
         &self.process().ready
     }
 
-    /// Its data folder.
+    /// Returns the data directory.
     pub(crate) fn folder(&self) -> &Path {
         self.folder.path()
     }
 
-    /// Its process id.
+    /// Returns the process id.
     pub(crate) fn pid(&self) -> u32 {
         self.process().child.id()
     }
 
-    /// Resident memory in KiB, as the kernel counts it.
+    /// Returns the resident memory in KiB, as reported by the kernel.
     pub(crate) fn resident_kib(&self) -> u64 {
         let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid()))
-            .expect("the server runs");
+            .expect("the server is running");
         let line =
-            status.lines().find(|line| line.starts_with("VmRSS:")).expect("the kernel tells VmRSS");
+            status.lines().find(|line| line.starts_with("VmRSS:")).expect("the kernel reports VmRSS");
         line.split_whitespace().nth(1).and_then(|kib| kib.parse().ok()).expect("VmRSS is a number")
     }
 
-    /// Soft limit of open files, as the kernel tells it.
+    /// Returns the soft limit on open files, as reported by the kernel.
     pub(crate) fn open_files_max(&self) -> String {
         let limits = std::fs::read_to_string(format!("/proc/{}/limits", self.pid()))
-            .expect("the server runs");
+            .expect("the server is running");
         let line = limits.lines().find(|line| line.starts_with("Max open files"));
         line.and_then(|line| line.split_whitespace().nth(3)).unwrap_or_default().to_owned()
     }
 
-    /// Waits for a log line with this text: it may come later than the answer to which it belongs.
+    /// Waits for a log line that contains this text. It may arrive after the corresponding response.
     pub(crate) async fn tells(&self, text: &str) {
         let is_said = async || self.says(text);
         eventually(&format!("log line with {text:?}"), is_said, |is_said| *is_said).await;
     }
 
-    /// Whether its log has a line with this text by now.
+    /// Returns whether any log line so far contains this text.
     pub(crate) fn says(&self, text: &str) -> bool {
         self.process().log.find(|line| line.contains(text)).is_some()
     }
 
-    /// Whether it has told of a panic since it was started.
+    /// Returns whether the server has logged a panic since it was started.
     pub(crate) fn has_panicked(&self) -> bool {
         self.says(PANIC)
     }
 
-    /// The end of its log.
-    #[allow(dead_code, reason = "only the soak asks")]
+    /// Returns the last log lines.
+    #[allow(dead_code, reason = "only used by the soak test")]
     pub(crate) fn log_tail(&self) -> String {
         self.process().log.tail()
     }
 
-    /// Whether its process has ended by itself.
-    #[allow(dead_code, reason = "only the soak asks")]
+    /// Returns whether the process has exited by itself.
+    #[allow(dead_code, reason = "only used by the soak test")]
     pub(crate) fn has_ended(&mut self) -> bool {
-        let process = self.process.as_mut().expect("it was started");
-        process.child.try_wait().expect("it is our child").is_some()
+        let process = self.process.as_mut().expect("the server was started");
+        process.child.try_wait().expect("poll the child process").is_some()
     }
 
-    /// What it wrote, which can be read after its end.
+    /// Returns the captured output, which stays readable after the process exits.
     pub(crate) fn log(&self) -> Log {
         self.process().log.clone()
     }
 
-    /// Whether it was started and not ended since.
+    /// Returns whether the server was started and has not been stopped since.
     pub(crate) fn is_running(&self) -> bool {
         self.process.is_some()
     }
 
-    /// Ends it with `kill -9`, and reaps it.
+    /// Kills the server with `kill -9`, and reaps it.
     pub(crate) fn kill9(&mut self) {
-        self.process.take().expect("the server runs").kill();
+        self.process.take().expect("the server is running").kill();
     }
 
-    /// Makes a power cut of its death: what it had not synced is gone. Gives how much was undone.
+    /// Simulates a power loss after the server has died, by rolling back its unsynced writes. Returns how many were
+    /// rolled back.
     pub(crate) fn roll_back_disk(&self) -> usize {
-        assert!(self.process.is_none(), "it is still running");
-        self.disk.as_ref().expect("it has a mortal disk").roll_back(self.folder.path())
+        assert!(self.process.is_none(), "the server is still running");
+        self.disk.as_ref().expect("the disk supports power loss").roll_back(self.folder.path())
     }
 
-    /// The disk of its folder.
+    /// Returns the fault-injecting disk of the data directory.
     pub(crate) fn disk(&self) -> &FaultyDisk {
-        self.faulty.as_ref().expect("it is on a faulty disk")
+        self.faulty.as_ref().expect("the disk supports fault injection")
     }
 
-    /// Starts it again on the same folder; the port is another one.
+    /// Starts the server again with the same directory, on a different port.
     pub(crate) async fn restart(&mut self) {
         self.start_again();
         self.until_ready().await;
     }
 
-    /// Waits until it says where it listens.
+    /// Waits until the server prints its `READY` line.
     pub(crate) async fn until_ready(&mut self) {
-        let process = self.process.as_mut().expect("the server runs");
-        process.ready = process.log.wait("the line that says where it listens", ready_in).await;
+        let process = self.process.as_mut().expect("the server is running");
+        process.ready = process.log.wait("the READY line", ready_in).await;
     }
 
-    /// Changes a setting for its next start.
+    /// Changes a setting for the next start.
     pub(crate) fn change(&mut self, name: &str, value: &str) {
         self.options.env.push((name.to_owned(), value.to_owned()));
     }
 
-    /// Runs this build from its next start on.
+    /// Switches to the current build for the next start.
     pub(crate) fn upgrade(&mut self) {
         self.options.binary = None;
     }
 
-    /// Starts it again without waiting until it is ready, which it may never be.
+    /// Starts the server again without waiting for it to become ready.
     pub(crate) fn start_again(&mut self) {
-        assert!(self.process.is_none(), "it is still running");
+        assert!(self.process.is_none(), "the server is still running");
         let folder = self.folder.path();
         let mortal = self.disk.iter().flat_map(|disk| disk.env(folder));
         let faulty = self.faulty.iter().flat_map(|disk| disk.env(folder));
         let mut disk: BTreeMap<_, PathBuf> = BTreeMap::new();
         for (name, value) in faulty.chain(mortal) {
-            // The faults come first: what failed does not reach the disk.
+            // Fault injection comes first, so that a failed write does not reach the disk.
             let both =
                 disk.get(name).map(|first| format!("{}:{}", first.display(), value.display()));
             disk.insert(name, both.map_or(value, PathBuf::from));
@@ -287,37 +287,37 @@ impl Server {
         self.process = Some(Process::launch(&self.options, folder, disk));
     }
 
-    /// Starts another one in its place: the same settings, an empty folder. The old one must be dead.
+    /// Starts a replacement with the same settings and an empty directory. The old process must be dead.
     pub(crate) fn start_afresh(&mut self) {
-        self.folder = tempfile::tempdir().expect("make a temporary folder");
+        self.folder = tempfile::tempdir().expect("create a temporary directory");
         self.start_again();
     }
 
-    /// Gives each the other's folder. Both must be dead.
+    /// Swaps the data directories of two servers. Both must be dead.
     pub(crate) fn swap_folders(&mut self, other: &mut Self) {
-        assert!(!self.is_running() && !other.is_running(), "somebody writes to a folder");
+        assert!(!self.is_running() && !other.is_running(), "a server is still using its directory");
         std::mem::swap(&mut self.folder, &mut other.folder);
     }
 
-    /// Asks it to stop (SIGTERM) and waits for its end, which must be an orderly one.
+    /// Sends SIGTERM and waits for the server to exit. The shutdown must be clean.
     pub(crate) async fn terminate(&mut self) -> ExitStatus {
         signal("TERM", self.pid());
         let (process, status) = self.ended().await;
         let late = process.log.find(|line| line.contains("not closed in time"));
-        assert_eq!(late, None, "nothing holds on to the data");
+        assert_eq!(late, None, "the data directory is closed in time");
         status
     }
 
-    /// Waits until it died by itself.
+    /// Waits until the server exits by itself.
     pub(crate) async fn died(&mut self) -> ExitStatus {
         self.ended().await.1
     }
 
     async fn ended(&mut self) -> (Process, ExitStatus) {
-        let mut process = self.process.take().expect("the server runs");
+        let mut process = self.process.take().expect("the server is running");
         let began = Instant::now();
         loop {
-            if let Some(status) = process.child.try_wait().expect("it is our child") {
+            if let Some(status) = process.child.try_wait().expect("poll the child process") {
                 return (process, status);
             }
             assert!(began.elapsed() < DEADLINE, "still running\n{}", process.log.tail());
@@ -325,24 +325,24 @@ impl Server {
         }
     }
 
-    /// Stops it in its tracks (SIGSTOP): its connections stay, and it does nothing.
+    /// Pauses the server with SIGSTOP. Its connections stay open.
     pub(crate) fn pause(&self) {
         signal("STOP", self.pid());
     }
 
-    /// Lets it go on after [`Server::pause`].
+    /// Resumes the server after [`Server::pause`].
     pub(crate) fn unpause(&self) {
         signal("CONT", self.pid());
     }
 
     fn process(&self) -> &Process {
-        self.process.as_ref().expect("the server runs")
+        self.process.as_ref().expect("the server is running")
     }
 }
 
-/// Runs the binary to its end, as someone with a mistake in the settings would see it.
+/// Runs the binary until it exits and returns its output, for example to test invalid settings.
 pub(crate) async fn run_to_end(args: &[&str], env: &[(&str, &str)]) -> Output {
-    let folder = tempfile::tempdir().expect("make a temporary folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let mut command = Command::new(BINARY);
     command.args(args).current_dir(folder.path()).env_clear().envs(env.iter().copied());
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
@@ -353,12 +353,12 @@ pub(crate) async fn run_to_end(args: &[&str], env: &[(&str, &str)]) -> Output {
         Ok(output) => output.expect("the waiting task does not panic").expect("read its output"),
         Err(_) => {
             signal("KILL", pid);
-            panic!("{args:?} with {env:?} was expected to end at once and is still running");
+            panic!("{args:?} with {env:?} was expected to exit immediately but is still running");
         }
     }
 }
 
-/// Sends a signal to a process of ours.
+/// Sends a signal to a child process.
 pub(crate) fn signal(name: &str, pid: u32) {
     let status = Command::new("/bin/sh")
         .args(["-c", "kill -s \"$0\" -- \"$1\"", name, &pid.to_string()])
@@ -366,21 +366,21 @@ pub(crate) fn signal(name: &str, pid: u32) {
     assert!(status.expect("sh can be started").success(), "kill -{name} {pid}");
 }
 
-/// What a starting server prints for programs: `READY {"http": URL, …}`.
+/// Parses the machine-readable line that a server prints at startup: `READY {"http": URL, …}`.
 fn ready_in(line: &str) -> Option<Value> {
     serde_json::from_str(line.strip_prefix("READY ")?).ok()
 }
 
-/// The address in a URL without a path.
+/// Returns the socket address of a URL without a path.
 pub(crate) fn address_of(url: &Value) -> SocketAddr {
     let address = url.as_str().and_then(|url| url.strip_prefix("http://")?.parse().ok());
-    address.unwrap_or_else(|| panic!("{url} is no URL of a server"))
+    address.unwrap_or_else(|| panic!("{url} is not a server URL"))
 }
 
 struct Process {
     child: Child,
     guard: Child,
-    /// What it said when it was ready; `Null` before.
+    /// The JSON of the `READY` line, or `Null` before it is printed.
     ready: Value,
     log: Log,
     readers: Vec<thread::JoinHandle<()>>,
@@ -398,13 +398,13 @@ impl Process {
         }
         command.arg(if options.production { "run" } else { "dev" });
         command.args(["--port", "0", "--data-dir"]).arg(folder).args(&options.args);
-        // Nobody has to notice that it stops, unless a test says so.
+        // Skip the drain delays, unless a test sets them.
         let hasty = [("DRAIN_NOTICE", "0"), ("DRAIN_PERIOD", "0")];
         command.current_dir(folder).env_clear().envs(hasty);
         command.envs(options.env.iter().cloned()).envs(disk);
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
         let mut child = command.spawn().expect("start the server binary");
-        // Reads until the pipe to it closes, which the kernel does when this process ends.
+        // The guard reads until its pipe closes, which happens when this process exits.
         let guard = Command::new("/bin/sh")
             .args(["-c", "read -r _; kill -s KILL -- \"-$0\"", &child.id().to_string()])
             .stdin(Stdio::piped())
@@ -427,7 +427,7 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // The guard first: it must not outlive the process id it would kill.
+        // Kill the guard first, so that it cannot signal a reused process id.
         let _ = self.guard.kill();
         let _ = self.guard.wait();
         let _ = self.child.kill();

@@ -1,4 +1,4 @@
-//! A websocket that sends whatever a test wants: for clients that misbehave.
+//! A raw WebSocket client that sends arbitrary frames, for simulating misbehaving clients.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -13,23 +13,23 @@ use super::{DEADLINE, Server};
 
 const READ_BUFFER_BYTES: usize = 4 * 1024;
 
-/// A client's end of a websocket.
+/// The client side of a WebSocket.
 pub(crate) type Stream = WebSocketStream<TcpStream>;
 
-/// Opens a websocket at the Socket.IO path; `query` ends in `&` unless it is empty.
+/// Opens a WebSocket at the Socket.IO path. `query` must be empty or end in `&`.
 pub(crate) async fn dial(server: SocketAddr, from: Ipv4Addr, query: &str) -> Stream {
     let opening = tokio::time::timeout(DEADLINE, try_dial(server, from, query)).await;
-    opening.expect("a websocket opens in time").expect("the server listens and takes a websocket")
+    opening.expect("a websocket opens in time").expect("the server accepts a websocket")
 }
 
-/// The same of a server that may be dead, or let nobody in.
+/// Like [`dial`], for a server that may be down or may refuse connections.
 pub(crate) async fn try_dial(
     server: SocketAddr,
     from: Ipv4Addr,
     query: &str,
 ) -> Result<Stream, Error> {
-    let socket = TcpSocket::new_v4().expect("make a socket");
-    socket.bind(SocketAddr::from((from, 0))).expect("bind an address of this machine");
+    let socket = TcpSocket::new_v4().expect("create a socket");
+    socket.bind(SocketAddr::from((from, 0))).expect("bind a local address");
     socket.set_nodelay(true).expect("set an option");
     let stream = socket.connect(server).await?;
     let url = format!("ws://{server}/socket.io/?{query}EIO=4&transport=websocket");
@@ -38,7 +38,7 @@ pub(crate) async fn try_dial(
     Ok(tokio_tungstenite::client_async_with_config(url, stream, config).await?.0)
 }
 
-/// A websocket without manners.
+/// A WebSocket client that enforces no protocol rules.
 pub(crate) struct Raw(Stream);
 
 impl Raw {
@@ -47,17 +47,17 @@ impl Raw {
         Self(dial(server.address(), Ipv4Addr::LOCALHOST, &format!("playerId={player}&")).await)
     }
 
-    /// Opens the transport for a session that began as polling.
+    /// Upgrades a polling session to a WebSocket.
     pub(crate) async fn upgrade(server: &Server, session: &str) -> Self {
         let mut raw =
             Self(dial(server.address(), Ipv4Addr::LOCALHOST, &format!("sid={session}&")).await);
         raw.send("2probe").await;
-        raw.text_where("answer to the probe", |text| text == "3probe").await;
+        raw.text_where("reply to the probe", |text| text == "3probe").await;
         raw.send("5").await;
         raw
     }
 
-    /// Opens the transport from an address and joins the namespace, if the server lets it.
+    /// Connects from an IP address and joins the namespace. Returns `None` if the server does not accept it.
     #[allow(dead_code, reason = "the benchmarks need it")]
     pub(crate) async fn try_connect(
         server: SocketAddr,
@@ -73,34 +73,34 @@ impl Raw {
     /// Opens the transport and joins the namespace.
     pub(crate) async fn connect(server: &Server, player: &str) -> Self {
         let mut raw = Self::open(server, player).await;
-        assert!(raw.send("40").await, "the server takes the CONNECT packet");
-        raw.text_where("CONNECT answer", |text| text.starts_with("40")).await;
+        assert!(raw.send("40").await, "the server accepts the CONNECT packet");
+        raw.text_where("CONNECT reply", |text| text.starts_with("40")).await;
         raw
     }
 
-    /// Sends text; false if the connection is gone.
+    /// Sends a text frame. Returns false if the connection is closed.
     pub(crate) async fn send(&mut self, text: &str) -> bool {
         self.message(Message::text(text)).await
     }
 
-    /// Sends binary; false if the connection is gone.
+    /// Sends a binary frame. Returns false if the connection is closed.
     pub(crate) async fn send_binary(&mut self, bytes: Vec<u8>) -> bool {
         self.message(Message::binary(bytes)).await
     }
 
     async fn message(&mut self, message: Message) -> bool {
-        // Not being read for long is being cut, too: the server need not read from a flooder.
+        // Treat a long-blocked send as a disconnect: the server may stop reading from a client that floods it.
         matches!(
             tokio::time::timeout(Duration::from_secs(10), self.0.send(message)).await,
             Ok(Ok(()))
         )
     }
 
-    /// The next packet of Socket.IO; `None` if the connection ends before.
+    /// Returns the next Socket.IO packet, or `None` if the connection closes first.
     pub(crate) async fn next_packet(&mut self) -> Option<String> {
         loop {
             let next = tokio::time::timeout(DEADLINE, self.0.next()).await;
-            match next.expect("a packet comes in time, or the end")?.ok()? {
+            match next.expect("a packet or the close arrives in time")?.ok()? {
                 Message::Text(text) if text.starts_with('4') => return Some(text.to_string()),
                 _ => {}
             }
@@ -114,7 +114,7 @@ impl Raw {
                 match self.0.next().await {
                     Some(Ok(Message::Text(text))) if wanted(&text) => return text.to_string(),
                     Some(Ok(_)) => {}
-                    other => panic!("no {what}, but {other:?}"),
+                    other => panic!("expected {what}, got {other:?}"),
                 }
             }
         };
@@ -123,13 +123,13 @@ impl Raw {
             .unwrap_or_else(|_| panic!("no {what} within {DEADLINE:?}"))
     }
 
-    /// Reads until the connection is gone; false if it is still there after the deadline.
+    /// Reads until the connection closes. Returns false if it is still open at the deadline.
     pub(crate) async fn is_cut_within(&mut self, deadline: Duration) -> bool {
         let reading = async { while let Some(Ok(_)) = self.0.next().await {} };
         tokio::time::timeout(deadline, reading).await.is_ok()
     }
 
-    /// Reads whatever has come, without waiting for more.
+    /// Returns the text frames received so far, without waiting for more.
     pub(crate) async fn drain(&mut self) -> Vec<String> {
         let mut texts = Vec::new();
         while let Ok(Some(Ok(message))) =

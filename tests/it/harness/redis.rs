@@ -1,7 +1,7 @@
-//! A real Redis of a test's own, from Debian's package: a private folder, a port of 127.0.0.1.
+//! A real Redis server for one test, from Debian's package, with a private directory and a port on 127.0.0.1.
 //!
-//! Promises: it is killed when its handle is dropped, and also when the test's own process is killed (a small
-//! guard waits for the pipe to it to close).
+//! The server is killed when its handle is dropped, and also when the test process is killed (a small guard process
+//! waits for its pipe to close).
 
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
@@ -13,28 +13,28 @@ use super::eventually;
 use super::ports::Port;
 use super::process::signal;
 
-/// The password that some have: a test looks for it in logs and answers.
+/// The password of servers that require one. Tests check that it does not appear in logs or responses.
 pub(crate) const PASSWORD: &str = "nobody-may-read-that";
-/// How long the tests' own client waits.
+/// Timeout for the tests' own Redis client.
 const PATIENCE: Duration = Duration::from_secs(5);
 
-/// A started server.
+/// A Redis server.
 pub(crate) struct Redis {
     folder: tempfile::TempDir,
     port: Port,
     args: Vec<String>,
-    /// How the tests' own client reaches it.
+    /// The URL that the tests' own client uses.
     url: String,
     process: Option<(Child, Child)>,
 }
 
 impl Redis {
-    /// One that keeps nothing over its death.
+    /// Starts a server without persistence.
     pub(crate) async fn start() -> Self {
         Self::start_with(&[]).await
     }
 
-    /// One that takes whoever knows [`PASSWORD`].
+    /// Starts a server that requires [`PASSWORD`].
     pub(crate) async fn start_with_password() -> Self {
         let mut redis = Self::prepare(&["--requirepass", PASSWORD]);
         redis.url = format!("redis://:{PASSWORD}@127.0.0.1:{}", redis.port.number);
@@ -42,7 +42,7 @@ impl Redis {
         redis
     }
 
-    /// One with these arguments more.
+    /// Starts a server with these extra arguments.
     pub(crate) async fn start_with(args: &[&str]) -> Self {
         let mut redis = Self::prepare(args);
         redis.start_again().await;
@@ -50,40 +50,40 @@ impl Redis {
     }
 
     fn prepare(args: &[&str]) -> Self {
-        let folder = tempfile::tempdir().expect("make a temporary folder");
+        let folder = tempfile::tempdir().expect("create a temporary directory");
         let port = Port::take();
         let url = format!("redis://127.0.0.1:{}", port.number);
         let args = args.iter().map(|arg| (*arg).to_owned()).collect();
         Self { folder, port, args, url, process: None }
     }
 
-    /// Where it listens.
+    /// Returns the port.
     pub(crate) fn port(&self) -> u16 {
         self.port.number
     }
 
-    /// Its process.
-    #[allow(dead_code, reason = "only a bench asks")]
+    /// Returns the process id.
+    #[allow(dead_code, reason = "only used by a benchmark")]
     pub(crate) fn pid(&self) -> u32 {
-        self.process.as_ref().expect("it is running").0.id()
+        self.process.as_ref().expect("the server is running").0.id()
     }
 
-    /// What a node is given as `REDIS_URL`.
+    /// Returns the value for a node's `REDIS_URL`.
     pub(crate) fn url(&self) -> &str {
         &self.url
     }
 
-    /// Starts it again, empty unless it has saved something.
+    /// Starts the server again. It is empty unless it has saved data.
     pub(crate) async fn start_again(&mut self) {
         self.launch();
         let answers = || async { self.try_ask::<String>(&redis::cmd("PING")).is_ok() };
-        eventually("an answer of Redis", answers, |answers| *answers).await;
+        eventually("a response from Redis", answers, |answers| *answers).await;
     }
 
-    /// The same without waiting for its first answer.
+    /// Starts the server without waiting for it to respond.
     pub(crate) fn launch(&mut self) {
-        assert!(self.process.is_none(), "it is running");
-        let log = std::fs::File::create(self.folder.path().join("log")).expect("make its log");
+        assert!(self.process.is_none(), "the server is already running");
+        let log = std::fs::File::create(self.folder.path().join("log")).expect("create the log file");
         let mut command = Command::new("redis-server");
         command
             .args(["--port", &self.port.number.to_string(), "--bind", "127.0.0.1", "--save", ""])
@@ -94,33 +94,33 @@ impl Redis {
         self.process = Some(guarded(&mut command));
     }
 
-    /// Ends it at once.
+    /// Kills the server.
     pub(crate) fn kill(&mut self) {
-        end(self.process.take().expect("it is running"));
+        end(self.process.take().expect("the server is running"));
     }
 
-    /// Stops it in its tracks: it accepts connections, and never answers.
+    /// Pauses the server. It still accepts connections, but never responds.
     pub(crate) fn pause(&self) {
-        signal("STOP", self.process.as_ref().expect("it is running").0.id());
+        signal("STOP", self.process.as_ref().expect("the server is running").0.id());
     }
 
-    /// Lets it go on after [`Self::pause`].
+    /// Resumes the server after [`Self::pause`].
     pub(crate) fn unpause(&self) {
-        signal("CONT", self.process.as_ref().expect("it is running").0.id());
+        signal("CONT", self.process.as_ref().expect("the server is running").0.id());
     }
 
-    /// From now on it takes no writes if it has more bytes than that; 0 means no limit.
+    /// Sets `maxmemory`, above which the server rejects writes. 0 means no limit.
     pub(crate) fn limit_memory(&self, bytes: usize) {
         let () = self.ask(redis::cmd("CONFIG").arg("SET").arg("maxmemory").arg(bytes));
     }
 
-    /// What it says to a command, as nobody's server.
+    /// Runs a command directly against this server, and returns the reply.
     #[track_caller]
     pub(crate) fn ask<T: FromRedisValue>(&self, command: &Cmd) -> T {
         self.try_ask(command).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// The same, where it may not be there.
+    /// Like [`Self::ask`], but returns an error instead of panicking.
     pub(crate) fn try_ask<T: FromRedisValue>(&self, command: &Cmd) -> redis::RedisResult<T> {
         let mut connection =
             Client::open(self.url.as_str())?.get_connection_with_timeout(PATIENCE)?;
@@ -141,7 +141,7 @@ impl Drop for Redis {
     }
 }
 
-/// A process, and a guard that ends it when this one has ended.
+/// Spawns a process, and a guard that kills it when the test process exits.
 pub(super) fn guarded(command: &mut Command) -> (Child, Child) {
     let started = command.stdin(Stdio::null()).stderr(Stdio::null()).process_group(0).spawn();
     let child = started.expect("redis-server is installed by `make setup`");
@@ -154,30 +154,30 @@ pub(super) fn guarded(command: &mut Command) -> (Child, Child) {
     (child, guard)
 }
 
-/// Ends both at once.
+/// Kills a process and its guard.
 pub(super) fn end((mut child, mut guard): (Child, Child)) {
-    // The guard first: it must not outlive the process id it would kill.
+    // Kill the guard first, so that it cannot signal a reused process id.
     let _ = guard.kill();
     let _ = guard.wait();
     let _ = child.kill();
     let _ = child.wait();
 }
 
-/// A server that may join a Redis Cluster, and the port by which it speaks with the others.
+/// Starts a server that can join a Redis Cluster, and returns it with its cluster bus port.
 async fn of_cluster() -> (Redis, Port) {
     let bus = Port::take();
     let args = ["--cluster-enabled", "yes", "--cluster-port", &bus.number.to_string()];
     (Redis::start_with(&args).await, bus)
 }
 
-/// Three servers that are one Redis Cluster, without replicas.
+/// A Redis Cluster of three masters, without replicas.
 pub(crate) struct ThreeMasters {
     pub(crate) masters: Vec<Redis>,
     buses: Vec<Port>,
 }
 
 impl ThreeMasters {
-    /// Starts them and makes them one.
+    /// Starts the servers and forms the cluster.
     pub(crate) async fn start() -> Self {
         let mut masters = Vec::new();
         for _ in 0..3 {
@@ -200,7 +200,7 @@ impl ThreeMasters {
         cluster
     }
 
-    /// One server more, which has no keys yet.
+    /// Adds a server, which has no keys yet.
     pub(crate) async fn grow(&mut self) {
         let (server, bus) = of_cluster().await;
         let mut meet = redis::cmd("CLUSTER");
@@ -213,27 +213,27 @@ impl ThreeMasters {
         self.all_say("INFO", |said| said.contains("cluster_state:ok")).await;
     }
 
-    /// Waits until each of them says so of the cluster.
+    /// Waits until every master's reply to `CLUSTER <what>` satisfies the predicate.
     async fn all_say(&self, what: &str, is_so: impl Fn(&str) -> bool) {
         for master in &self.masters {
             let said = || async { master.ask::<String>(redis::cmd("CLUSTER").arg(what)) };
-            eventually("a whole cluster", said, |said| is_so(said)).await;
+            eventually("a complete cluster", said, |said| is_so(said)).await;
         }
     }
 
-    /// What a node is given as `REDIS_URL`.
+    /// Returns the value for a node's `REDIS_URL`.
     pub(crate) fn url(&self) -> String {
         self.url_from(0)
     }
 
-    /// The same, with this master first.
+    /// Like [`Self::url`], with this master listed first.
     pub(crate) fn url_from(&self, first: usize) -> String {
         let masters = self.masters.iter().cycle().skip(first).take(self.masters.len());
         let hosts: Vec<_> = masters.map(|master| format!("127.0.0.1:{}", master.port())).collect();
         format!("redis://{}", hosts.join(","))
     }
 
-    /// The one that has this key.
+    /// Returns the master that owns this key's slot.
     pub(crate) fn of(&self, key: &str) -> &Redis {
         let asks = redis::cmd("EXISTS").arg(key).to_owned();
         let mut masters = self.masters.iter();

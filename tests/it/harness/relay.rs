@@ -1,5 +1,5 @@
-//! A real mail relay that is not ours: aiosmtpd, run by `tests/py/relay.py`. What it got it says as
-//! Python's own mail parser reads it.
+//! A real third-party SMTP relay: aiosmtpd, run by `tests/py/relay.py`. It reports each email as parsed by Python's
+//! email parser.
 
 use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::eventually;
 use super::process::Options;
 
-/// A started relay; gone with its handle, and with this process.
+/// A running relay. It stops when this is dropped or the test process exits.
 pub(crate) struct Relay {
     child: Child,
     port: u16,
@@ -21,17 +21,17 @@ pub(crate) struct Relay {
 }
 
 impl Relay {
-    /// One that takes every mail.
+    /// Starts a relay that accepts every email.
     pub(crate) async fn start() -> Self {
         Self::launch(&[]).await
     }
 
-    /// One that takes no recipient.
+    /// Starts a relay that rejects every recipient.
     pub(crate) async fn that_refuses() -> Self {
         Self::launch(&["refuse"]).await
     }
 
-    /// One with these manners: see `tests/py/relay.py`.
+    /// Starts a relay with these arguments. See `tests/py/relay.py`.
     pub(crate) async fn launch(args: &[&str]) -> Self {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/py");
         let python: PathBuf = folder.join(".venv/bin/python");
@@ -44,7 +44,7 @@ impl Relay {
             .args(["-B", "relay.py"])
             .args(args)
             .current_dir(folder)
-            // It ends when this closes, which the kernel sees to.
+            // The relay exits when its stdin closes, which happens when this process exits.
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()
@@ -56,21 +56,22 @@ impl Relay {
             for line in BufReader::new(out).lines().map_while(Result::ok) {
                 match line.strip_prefix("PORT ") {
                     Some(number) => *found.lock() = number.parse::<u16>().ok(),
-                    None => taken.lock().push(serde_json::from_str(&line).expect("a mail as JSON")),
+                    None => taken.lock().push(serde_json::from_str(&line).expect("an email as JSON")),
                 }
             }
         });
         let listening = || async { *port.lock() };
         let port = eventually("the relay's port", listening, Option::is_some).await;
-        Self { child, port: port.expect("waited for"), mails }
+        Self { child, port: port.expect("awaited above"), mails }
     }
 
-    /// Where it listens.
+    /// Returns the port.
     pub(crate) fn port(&self) -> u16 {
         self.port
     }
 
-    /// A server's options, sending through this relay. Requests are not counted: only codes are.
+    /// Configures a server to send through this relay. Disables the request rate limit, so only the limits on codes
+    /// apply.
     pub(crate) fn used_by(&self, options: Options) -> Options {
         options
             .env("RATE_LIMIT_EMAIL", "0")
@@ -79,20 +80,20 @@ impl Relay {
             .env("SMTP_PORT", &self.port.to_string())
     }
 
-    /// The newest mail to this address: it may be on its way still.
+    /// Returns the newest email to this address, waiting for one if necessary.
     pub(crate) async fn mail_to(&self, address: &str) -> Value {
         let newest = || async {
             let mails = self.mails.lock();
             mails.iter().rev().find(|mail| mail["to"] == address).cloned()
         };
-        eventually("a mail", newest, Option::is_some).await.expect("waited for")
+        eventually("an email", newest, Option::is_some).await.expect("awaited above")
     }
 
-    /// The code in the newest mail to this address; it is the same in both parts.
+    /// Returns the code in the newest email to this address, and checks that both parts contain the same one.
     pub(crate) async fn code_to(&self, address: &str) -> String {
         let mail = self.mail_to(address).await;
         let codes = ["text/plain", "text/html"].map(|part| {
-            let text = mail["parts"][part].as_str().expect("a mail has both parts").to_owned();
+            let text = mail["parts"][part].as_str().expect("an email has both parts").to_owned();
             let words = text.split(|c: char| !c.is_ascii_digit());
             words.filter(|word| word.len() == 6).map(str::to_owned).next().expect("six digits")
         });
@@ -100,7 +101,7 @@ impl Relay {
         codes[0].clone()
     }
 
-    /// How many mails it has taken.
+    /// Returns the number of emails accepted.
     pub(crate) fn count(&self) -> usize {
         self.mails.lock().len()
     }

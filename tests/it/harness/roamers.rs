@@ -1,4 +1,4 @@
-//! Players who go on at another node whenever their connection is lost, battle after battle.
+//! Simulated players who play battle after battle, and reconnect to another node whenever they lose their connection.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -11,31 +11,31 @@ use tokio::task::JoinHandle;
 use super::light::{Ledger, Light, Manner};
 use super::{Server, guest};
 
-/// Pause before the next node is tried.
+/// Delay before trying the next node.
 const PAUSE: Duration = Duration::from_millis(30);
 
-/// Where the nodes are; none while one is down.
+/// The nodes' socket addresses. `None` while a node is down.
 #[derive(Default)]
 pub(crate) struct Places([Mutex<Option<SocketAddr>>; 3]);
 
 impl Places {
-    /// From now on this node is there, or is not.
+    /// Sets or clears a node's socket address.
     pub(crate) fn set(&self, at: usize, address: Option<SocketAddr>) {
         *self.0[at].lock() = address;
     }
 }
 
-/// Two players for each battle, over all nodes; dropping them ends them.
+/// Two players per battle, spread over all nodes. They stop when this is dropped.
 pub(crate) struct Roamers {
     pub(crate) places: Arc<Places>,
     pub(crate) ledger: Arc<Ledger>,
-    /// How often each has connected.
+    /// Number of times that each player has connected.
     pub(crate) connections: Vec<Arc<AtomicU64>>,
     players: Vec<JoinHandle<()>>,
 }
 
 impl Roamers {
-    /// Lets so many battles begin.
+    /// Starts the players for this many concurrent battles.
     pub(crate) async fn fight(nodes: &[Server], battles: usize, manner: Manner) -> Self {
         let places = Arc::<Places>::default();
         for (at, node) in nodes.iter().enumerate() {
@@ -54,7 +54,7 @@ impl Roamers {
         roamers
     }
 
-    /// How often each has connected so far.
+    /// Returns the number of times that each player has connected so far.
     pub(crate) fn connected(&self) -> Vec<u64> {
         self.connections.iter().map(|count| count.load(Ordering::Relaxed)).collect()
     }

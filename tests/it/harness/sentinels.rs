@@ -1,4 +1,4 @@
-//! Real Sentinels of a test's own that watch a Redis and its replicas, and choose another primary when it is gone.
+//! Real Redis Sentinels for one test. They monitor a primary and its replicas, and fail over when the primary is down.
 
 use std::process::{Child, Command, Stdio};
 
@@ -8,14 +8,14 @@ use super::eventually;
 use super::ports::Port;
 use super::redis::{Redis, end, guarded};
 
-/// What they call what they watch.
+/// The name of the monitored master.
 pub(crate) const NAME: &str = "mymaster";
 
-/// Some that know each other; gone with their handle, and with this process.
+/// A group of Sentinels. They stop when this is dropped or the test process exits.
 pub(crate) struct Sentinels {
     all: Vec<Sentinel>,
     _folder: tempfile::TempDir,
-    /// What stands before their hosts.
+    /// The credentials that precede the host in their URLs.
     who: String,
 }
 
@@ -25,7 +25,8 @@ struct Sentinel {
 }
 
 impl Sentinels {
-    /// So many, who know that this is the primary and has so many replicas; with these lines more in their settings.
+    /// Starts `count` Sentinels and waits until they have discovered each other and `replicas` replicas. `lines` is
+    /// appended to their configuration.
     pub(crate) async fn watch(
         primary: &Redis,
         count: usize,
@@ -33,7 +34,7 @@ impl Sentinels {
         lines: &str,
         who: &str,
     ) -> Self {
-        let folder = tempfile::tempdir().expect("make a temporary folder");
+        let folder = tempfile::tempdir().expect("create a temporary directory");
         let port = primary.port();
         let start = |_| {
             let own = Port::take();
@@ -44,7 +45,7 @@ impl Sentinels {
                 own.number,
                 count / 2 + 1,
             );
-            std::fs::write(&path, settings).expect("write its settings");
+            std::fs::write(&path, settings).expect("write the configuration");
             let mut command = Command::new("redis-server");
             command.arg(&path).arg("--sentinel").stdout(Stdio::null());
             Sentinel { port: own, process: Some(guarded(&mut command)) }
@@ -63,23 +64,23 @@ impl Sentinels {
                 (number("num-other-sentinels"), number("num-slaves"))
             };
             let all = (Some(count - 1), Some(replicas));
-            eventually("Sentinels that know all", told, |told| *told == all).await;
+            eventually("Sentinel discovery", told, |told| *told == all).await;
         }
         sentinels
     }
 
-    /// What one of them says.
+    /// Runs a command against one Sentinel.
     pub(crate) fn ask<T: FromRedisValue>(&self, at: usize, command: &Cmd) -> redis::RedisResult<T> {
         let url = format!("redis://{}127.0.0.1:{}", self.who, self.all[at].port.number);
         command.query(&mut Client::open(url)?.get_connection()?)
     }
 
-    /// Ends one of them.
+    /// Kills one Sentinel.
     pub(crate) fn kill(&mut self, at: usize) {
-        end(self.all[at].process.take().expect("it is running"));
+        end(self.all[at].process.take().expect("the Sentinel is running"));
     }
 
-    /// Where they are, as `REDIS_URL` has it behind user and password.
+    /// Returns the Sentinels' hosts, as they follow the credentials in `REDIS_URL`.
     pub(crate) fn hosts(&self) -> String {
         let host = |it: &Sentinel| format!("127.0.0.1:{}", it.port.number);
         self.all.iter().map(host).collect::<Vec<_>>().join(",")

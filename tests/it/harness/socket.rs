@@ -1,9 +1,8 @@
-//! A Socket.IO client of our own, as plain as the contract: it hides nothing from a test.
+//! A minimal Socket.IO test client that follows the contract and hides nothing from a test.
 //!
-//! It records whatever arrives, in order of arrival, answers Engine.IO pings, answers the
-//! application's `ping` unless told to go silent, and patches its copy of the battle state with
-//! each `battleEvent` as clients do. It keeps below the server's rate for well-behaved sockets;
-//! tests that want to misbehave use [`super::raw::Raw`].
+//! It records everything that it receives, in order. It replies to Engine.IO pings, replies to the application's `ping`
+//! unless silenced, and patches its copy of the battle state with each `battleEvent`, as real clients do. It stays
+//! below the server's rate limit. Tests that need to misbehave use [`super::raw::Raw`].
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -24,11 +23,11 @@ pub(crate) use super::inbound::{Event, Record, events};
 use super::raw::{Stream, dial};
 use super::{DEADLINE, Server};
 
-/// A well-behaved client's rate, below the 20 a second with a burst of 60 that a socket may have.
+/// Minimum interval between events. It stays below a socket's limit of 20 per second with a burst of 60.
 const PACE: Duration = Duration::from_millis(55);
 const BURST: u32 = 45;
 
-/// How a client connects.
+/// Builder for a client connection.
 #[derive(Clone)]
 pub(crate) struct Dial {
     address: SocketAddr,
@@ -38,12 +37,12 @@ pub(crate) struct Dial {
 }
 
 impl Dial {
-    /// As this player, without a session id: what the seed client does.
+    /// Connects as this player without a session id, as the seed client does.
     pub(crate) fn player(server: &Server, player: &str) -> Self {
         Self::query(server, &format!("playerId={player}&"))
     }
 
-    /// With this query string, which ends in `&` unless it is empty.
+    /// Connects with this query string, which must be empty or end in `&`.
     pub(crate) fn query(server: &Server, query: &str) -> Self {
         Self {
             address: server.address(),
@@ -53,40 +52,40 @@ impl Dial {
         }
     }
 
-    /// The same, as this player.
+    /// Adds the player's id to the query.
     pub(crate) fn of_player(mut self, player: &str) -> Self {
         self.query = format!("playerId={player}&{}", self.query);
         self
     }
 
-    /// With a session id that the client keeps.
+    /// Adds a persistent session id.
     pub(crate) fn session(mut self, session: &str) -> Self {
         self.query.push_str(&format!("sessionId={session}&"));
         self
     }
 
-    /// With a token in the auth payload.
+    /// Adds a token to the auth payload.
     pub(crate) fn token(mut self, token: &str) -> Self {
         self.token = Some(token.to_owned());
         self
     }
 
-    /// From another address of this machine.
+    /// Connects from another local IP address.
     pub(crate) fn from(mut self, from: Ipv4Addr) -> Self {
         self.from = from;
         self
     }
 
-    /// Connects; panics if refused.
+    /// Connects. Panics if the handshake is rejected.
     pub(crate) async fn open(self) -> Client {
-        self.try_open().await.unwrap_or_else(|text| panic!("the handshake was refused: {text}"))
+        self.try_open().await.unwrap_or_else(|text| panic!("the handshake was rejected: {text}"))
     }
 
-    /// Connects, or gives the text of the refusal.
+    /// Connects, or returns the rejection message.
     pub(crate) async fn try_open(self) -> Result<Client, String> {
         let client = Client::start(dial(self.address, self.from, &self.query).await);
         client.send(codec::connect(self.token.as_deref())).await;
-        let answer = client.wait("answer to CONNECT", |records| {
+        let answer = client.wait("reply to CONNECT", |records| {
             records.iter().find_map(|record| match record {
                 Record::Connected { .. } => Some(Ok(())),
                 Record::Refused(text) => Some(Err(text.clone())),
@@ -98,7 +97,7 @@ impl Dial {
     }
 }
 
-/// A connected client. Dropping it cuts the connection.
+/// A connected client. Dropping it closes the connection.
 pub(crate) struct Client {
     inbound: Arc<Inbound>,
     out: mpsc::Sender<Message>,
@@ -124,18 +123,18 @@ impl Client {
         Self { inbound, out, tasks: [writer, reader], next_ack: AtomicU64::new(0), tokens }
     }
 
-    /// Sends a text frame; one that can't be sent any more shows in what does not come back.
+    /// Sends a text frame. Send errors are ignored, and show up as a missing reply.
     pub(crate) async fn send(&self, text: String) {
         let _ = self.out.send(Message::text(text)).await;
     }
 
-    /// Emits an event that wants no answer.
+    /// Emits an event without requesting an ack.
     pub(crate) async fn emit(&self, name: &str, args: &[Value]) {
         self.pace().await;
         self.send(codec::event(name, args, None)).await;
     }
 
-    /// Emits an event and gives the number under which its ack will be recorded.
+    /// Emits an event and returns the id of its ack.
     pub(crate) async fn emit_for_ack(&self, name: &str, args: &[Value]) -> u64 {
         self.pace().await;
         let id = self.next_ack.fetch_add(1, Ordering::Relaxed);
@@ -143,18 +142,18 @@ impl Client {
         id
     }
 
-    /// Emits an event and gives the one argument of its ack.
+    /// Emits an event and returns the single argument of its ack.
     pub(crate) async fn ask(&self, name: &str, args: &[Value]) -> Value {
         let id = self.emit_for_ack(name, args).await;
         self.ack(id, name).await
     }
 
-    /// Waits for the ack of an event emitted before.
+    /// Waits for the ack of an earlier event.
     pub(crate) async fn ack(&self, id: u64, name: &str) -> Value {
         self.ack_within(DEADLINE, id, name).await
     }
 
-    /// As [`Client::ack`], with another deadline.
+    /// Like [`Client::ack`], with a custom timeout.
     pub(crate) async fn ack_within(&self, deadline: Duration, id: u64, name: &str) -> Value {
         let args = self
             .wait_within(deadline, &format!("ack of {name}"), |records| {
@@ -165,10 +164,10 @@ impl Client {
             })
             .await;
         assert_eq!(args.len(), 1, "an ack has exactly one argument: {args:?}");
-        args.into_iter().next().expect("there is one")
+        args.into_iter().next().expect("checked above")
     }
 
-    /// As [`Client::ack`]; `None` if the connection ends before it comes.
+    /// Like [`Client::ack`], but returns `None` if the connection closes first.
     pub(crate) async fn ack_or_end(&self, id: u64) -> Option<Value> {
         let found = self.wait("ack or end of the connection", |records| {
             records.iter().find_map(|record| match record {
@@ -180,20 +179,20 @@ impl Client {
         found.await
     }
 
-    /// As [`Client::ask`]; `None` if the connection ends before the answer comes.
+    /// Like [`Client::ask`], but returns `None` if the connection closes first.
     pub(crate) async fn ask_or_end(&self, name: &str, args: &[Value]) -> Option<Value> {
         let id = self.emit_for_ack(name, args).await;
         self.ack_or_end(id).await
     }
 
-    /// Asks and gives the data of the success; `Null` if it has none.
+    /// Emits an event, asserts that it succeeds, and returns the ack's data, or `Null` if there is none.
     pub(crate) async fn ok(&self, name: &str, args: &[Value]) -> Value {
         let answer = self.ask(name, args).await;
         assert_eq!(answer["status"], "SUCCESS", "{name} {args:?}: {answer}");
         answer["data"].clone()
     }
 
-    /// Asks and gives code and details of the refusal.
+    /// Emits an event, asserts that it is rejected, and returns the error code and details.
     pub(crate) async fn refused(&self, name: &str, args: &[Value]) -> (String, String) {
         let answer = self.ask(name, args).await;
         assert_eq!(answer["status"], "ERROR", "{name} {args:?}: {answer}");
@@ -204,12 +203,12 @@ impl Client {
         (code, text("details"))
     }
 
-    /// Waits until `find` finds something among all that has arrived since the connection.
+    /// Waits until `find` returns a value for the records received since connecting.
     pub(crate) async fn wait<T>(&self, what: &str, find: impl FnMut(&[Record]) -> Option<T>) -> T {
         self.wait_within(DEADLINE, what, find).await
     }
 
-    /// As [`Client::wait`], with another deadline.
+    /// Like [`Client::wait`], with a custom timeout.
     pub(crate) async fn wait_within<T>(
         &self,
         deadline: Duration,
@@ -230,7 +229,7 @@ impl Client {
                 if closed {
                     return Err("the connection ended");
                 }
-                grown.changed().await.expect("the sender is ours");
+                grown.changed().await.expect("the client owns the sender");
             }
         };
         match tokio::time::timeout(deadline, found).await {
@@ -240,7 +239,7 @@ impl Client {
         }
     }
 
-    /// Waits for the first event of this name that `wanted` accepts.
+    /// Waits for the first event with this name that satisfies `wanted`.
     pub(crate) async fn event_where(&self, name: &str, wanted: impl Fn(&Event) -> bool) -> Event {
         self.wait(&format!("event {name}"), |records| {
             events(records).find(|event| event.name == name && wanted(event)).cloned()
@@ -248,22 +247,22 @@ impl Client {
         .await
     }
 
-    /// Waits for the first event of this name.
+    /// Waits for the first event with this name.
     pub(crate) async fn event(&self, name: &str) -> Event {
         self.event_where(name, |_| true).await
     }
 
-    /// All events of this name so far.
+    /// Returns all events with this name so far.
     pub(crate) fn events(&self, name: &str) -> Vec<Event> {
         events(&self.inbound.records.lock()).filter(|event| event.name == name).cloned().collect()
     }
 
-    /// All that has arrived so far.
+    /// Returns everything received so far.
     pub(crate) fn records(&self) -> Vec<Record> {
         self.inbound.records.lock().clone()
     }
 
-    /// Waits until the connection is gone, and gives the reason.
+    /// Waits until the connection closes, and returns the reason.
     pub(crate) async fn closed_within(&self, deadline: Duration) -> String {
         self.wait_within(deadline, "end of the connection", |records| match records.last() {
             Some(Record::Closed { why }) => Some(why.clone()),
@@ -272,28 +271,28 @@ impl Client {
         .await
     }
 
-    /// Whether the connection is gone.
+    /// Returns whether the connection is closed.
     pub(crate) fn is_closed(&self) -> bool {
         matches!(self.inbound.records.lock().last(), Some(Record::Closed { .. }))
     }
 
-    /// The socket id given by the server.
+    /// Returns the socket id that the server assigned.
     pub(crate) fn socket_id(&self) -> String {
         let records = self.inbound.records.lock();
         let id = records.iter().find_map(|record| match record {
             Record::Connected { socket } => Some(socket.clone()),
             _ => None,
         });
-        id.expect("only connected clients are handed out")
+        id.expect("only connected clients are returned")
     }
 
-    /// From now on `ping` stays unanswered.
+    /// Stops replying to `ping`.
     pub(crate) fn go_silent(&self) {
         self.inbound.answers_pings.store(false, Ordering::Relaxed);
     }
 
-    /// Asks for the state of a running battle and lets coming deltas change it, as a client does
-    /// that came back. Gives the state.
+    /// Fetches and returns the state of a running battle, and applies later deltas to it, as a reconnecting client
+    /// does.
     pub(crate) async fn resume(&self) -> Value {
         let id = self.next_ack.fetch_add(1, Ordering::Relaxed);
         self.inbound.base_ack.store(id, Ordering::Relaxed);
@@ -303,7 +302,7 @@ impl Client {
         answer["data"].clone()
     }
 
-    /// This client's state after the message of this number, once it is here.
+    /// Waits for the message with this sequence number, and returns the client's state after it.
     pub(crate) async fn state_after(&self, sequence: i64) -> Arc<Value> {
         self.wait(&format!("message {sequence}"), |_| {
             let states = self.inbound.states.lock();
@@ -312,12 +311,12 @@ impl Client {
         .await
     }
 
-    /// Asks something harmless and waits for its answer: whatever the server sent before is here then.
+    /// Makes a harmless round trip, so that everything the server sent earlier has arrived.
     pub(crate) async fn settle(&self) {
         self.ok("getServerState", &[]).await;
     }
 
-    /// Leaves the namespace and closes, as a client that says goodbye.
+    /// Leaves the namespace and closes the connection cleanly.
     pub(crate) async fn leave(self) {
         self.send("41".to_owned()).await;
         let _ = self.out.send(Message::Close(None)).await;
@@ -328,12 +327,12 @@ impl Client {
         .await;
     }
 
-    /// Cuts the connection without a word.
+    /// Drops the connection without a close handshake.
     pub(crate) fn cut(self) {
         drop(self);
     }
 
-    /// What arrived last, for messages of failed tests.
+    /// Returns the most recent records, for test failure messages.
     pub(crate) fn transcript(&self) -> String {
         let records = self.inbound.records.lock();
         let shown = records.iter().skip(records.len().saturating_sub(12));
@@ -359,7 +358,7 @@ impl Client {
 
 impl Drop for Client {
     fn drop(&mut self) {
-        // Both halves of the stream go with their tasks, and the connection with them.
+        // Aborting the tasks drops both halves of the stream, which closes the connection.
         self.tasks.iter().for_each(JoinHandle::abort);
     }
 }

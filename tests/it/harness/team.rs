@@ -1,20 +1,18 @@
-//! Teams that a player may queue with, out of `tests/teams.json`, which the clients of other
-//! languages read, too.
+//! Test teams from `tests/teams.json`, which the test clients in other languages also read.
 //!
-//! Every pet gets a name that stands in no other place: wherever that name turns up, somebody has
-//! been told about that pet.
+//! Every pet gets a unique name, so wherever that name appears, information about that pet was disclosed.
 
 use serde_json::{Value, json};
 
 const STARTER_HP: u32 = 900;
 const TEAMS: &str = include_str!("../../teams.json");
 
-/// How many different teams there are.
+/// Returns the number of different teams.
 pub(crate) fn count() -> usize {
     teams().len()
 }
 
-/// A `PlayerSchema` (contract 5.1) with the team of this number, without pet ids.
+/// Returns a `PlayerSchema` (contract 5.1) with team `number`, without pet ids.
 pub(crate) fn schema(number: usize, owner: &str) -> Value {
     let teams = teams();
     let pets = teams[number % teams.len()].as_array().expect("a team is a list");
@@ -23,7 +21,7 @@ pub(crate) fn schema(number: usize, owner: &str) -> Value {
     json!({"name": format!("Tester {}", &owner[..6]), "id": owner, "team": team})
 }
 
-/// The name that only this pet has.
+/// Returns the pet's unique name.
 pub(crate) fn secret_name(slot: usize, owner: &str) -> String {
     format!("secret {slot} of {owner}")
 }
@@ -40,7 +38,7 @@ fn finish(pet: &Value, slot: usize, owner: &str) -> Value {
     pet["evs"] = all(85);
     pet["ivs"] = all(31);
     if slot == 0 {
-        // Nothing the other starter does brings it down in the few turns that a test counts on.
+        // Enough HP to survive the opposing starter for the few turns that tests rely on.
         pet["maxHp"] = json!(STARTER_HP);
     }
     pet

@@ -1,14 +1,13 @@
-//! Tests that keep all processors busy for a minute take turns, so that what they say of a server is not what a machine
-//! with a tenth of a processor is like.
+//! Limits how many CPU-heavy tests run at once, so that they do not observe a server that is starved of CPU.
 
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-/// So many go on at once; what else runs meanwhile mostly waits for something.
+/// Maximum number of concurrent CPU-heavy tests. The other tests mostly wait.
 const AT_ONCE: usize = 2;
 
 static TURNS: Semaphore = Semaphore::const_new(AT_ONCE);
 
-/// Waits for a turn, which lasts as long as this is held.
+/// Waits for a permit to run a CPU-heavy test. It lasts until it is dropped.
 pub(crate) async fn turn() -> SemaphorePermit<'static> {
-    TURNS.acquire().await.expect("nobody closes it")
+    TURNS.acquire().await.expect("the semaphore is never closed")
 }
