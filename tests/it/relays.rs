@@ -1,4 +1,4 @@
-//! What relays want of whoever brings them mail: a name, TLS with a certificate of their own, and patience.
+//! Requirements of SMTP relays: a valid EHLO name, TLS with a private certificate, and authentication.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,13 +12,13 @@ use crate::harness::{Answer, Http, Server, guest};
 
 const ANN: &str = "ann@game.example";
 
-/// Asks for a code for her.
+/// Requests a verification code for Ann.
 async fn ask(server: &Server) -> Answer {
     let body = json!({"email": ANN, "playerId": guest(server).await, "purpose": "bind"});
     Http::post(server, "/api/v1/email/send-verification-code").json(&body).send().await
 }
 
-/// The mail that arrives with it.
+/// Starts a server, requests a code, and returns the email that arrives.
 async fn sent(relay: &Relay, options: Options) -> Value {
     let server = relay.used_by(options).start().await;
     let answer = ask(&server).await;
@@ -26,9 +26,9 @@ async fn sent(relay: &Relay, options: Options) -> Value {
     relay.mail_to(ANN).await
 }
 
-/// A folder with what a shell script makes there with `openssl`.
+/// Runs an `openssl` shell script in a temporary directory, and returns the directory.
 fn certificates(script: &str) -> tempfile::TempDir {
-    let folder = tempfile::tempdir().expect("make a temporary folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let new = "new='-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'";
     let script = format!("set -e; {new}; {script}");
     let made = Command::new("/bin/sh").args(["-c", &script]).current_dir(&folder).output();
@@ -71,14 +71,14 @@ async fn a_relay_on_this_machine_may_have_a_certificate_of_its_own() {
         let relay = with_tls(folder.path()).await;
         assert_eq!(sent(&relay, Options::default()).await["tls"], true, "without a setting");
         let relay = with_tls(folder.path()).await;
-        let text = std::fs::read_to_string(folder.path().join(authority)).expect("it is made");
-        // As an editor on Windows saves it.
+        let text = std::fs::read_to_string(folder.path().join(authority)).expect("the CA file exists");
+        // Add a byte order mark and CRLF, as a Windows editor would.
         let saved = format!("\u{feff}{}", text.replace('\n', "\r\n"));
-        std::fs::write(folder.path().join("saved.pem"), saved).expect("write it");
+        std::fs::write(folder.path().join("saved.pem"), saved).expect("write the file");
         let checked = Options::default().env("SMTP_CA_FILE", &file(folder, "saved.pem"));
         assert_eq!(sent(&relay, checked).await["tls"], true, "{authority}");
     }
-    // Who names an authority wants it to count.
+    // If a CA file is configured, it is enforced even on localhost.
     let relay = with_tls(signed.path()).await;
     let other = Options::default().env("SMTP_CA_FILE", &file(&itself, "cert.pem"));
     let server = relay.used_by(other).start().await;
@@ -86,7 +86,7 @@ async fn a_relay_on_this_machine_may_have_a_certificate_of_its_own() {
     server.tells("SMTP_CA_FILE").await;
     let none = Options::default().env("SMTP_CA_FILE", &file(&itself, "key.pem"));
     let output = relay.used_by(none).run_to_end().await;
-    assert!(!output.status.success(), "a key is no certificate");
+    assert!(!output.status.success(), "a key is not a certificate");
     assert!(String::from_utf8_lossy(&output.stderr).contains("SMTP_CA_FILE"));
 }
 
@@ -100,5 +100,5 @@ async fn a_relay_may_ask_for_name_and_password_in_its_own_words() {
     assert_eq!(sent(&relay, with("tell nobody")).await["to"], ANN);
     let server = relay.used_by(with("a wrong one")).start().await;
     assert_eq!(ask(&server).await.status, StatusCode::INTERNAL_SERVER_ERROR);
-    server.tells("to log in SMTP_USER").await;
+    server.tells("the login of SMTP_USER").await;
 }

@@ -1,4 +1,4 @@
-//! Ways to reach a Redis, and what a node says of one that is away.
+//! Ways of connecting to Redis, and what a node reports while Redis is unreachable.
 
 use std::process::Command;
 
@@ -19,7 +19,7 @@ async fn metrics(server: &Server) -> String {
     String::from_utf8(answer.body.to_vec()).expect("the page is UTF-8")
 }
 
-/// Waits until the node says of itself that it is so.
+/// Waits until the node's `/health` reports this status.
 pub(super) async fn until(server: &Server, status: &str) -> Value {
     let now = || async { health(server).await };
     eventually(status, now, |health| health["status"] == status).await
@@ -41,10 +41,10 @@ async fn a_redis_that_hangs_or_dies_degrades_a_node_that_goes_on() {
 
     redis.pause();
     let degraded = until(&server, "degraded").await;
-    // How far the mirror had come may stand there, too.
+    // The details may also include the mirror's progress.
     let told = &degraded["details"]["redis"];
     assert!(told["reachable"] == false && told["uptime"].is_null(), "{told}");
-    assert_eq!(Http::get(&server, "/ready").send().await.status, 200, "players come all the same");
+    assert_eq!(Http::get(&server, "/ready").send().await.status, 200, "the node stays ready");
     Duel::started(&server).await.play(1, -1, false).await;
     redis.unpause();
     until(&server, "healthy").await;
@@ -92,14 +92,14 @@ async fn settings_of_the_existing_server_are_taken_or_ignored_with_a_word_and_ne
     let usual = [("REDIS_ENABLE_READY_CHECK", "true"), ("REDIS_LAZY_CONNECT", "false"), apart];
     let other = with(&usual).start().await;
     until(&other, "healthy").await;
-    assert!(!other.says("is ignored: "), "what is done anyway is no news");
+    assert!(!other.says("is ignored: "), "settings that match the actual behaviour cause no warning");
     redis.kill();
     until(&server, "degraded").await;
     redis.start_again().await;
     until(&server, "healthy").await;
 }
 
-/// Whether it says that it is loading.
+/// Whether Redis reports that it is loading its data.
 fn is_loading(redis: &Redis) -> bool {
     let said = redis.try_ask::<String>(&redis::cmd("PING"));
     said.is_err_and(|error| error.to_string().to_uppercase().contains("LOADING"))
@@ -107,7 +107,7 @@ fn is_loading(redis: &Redis) -> bool {
 
 #[tokio::test]
 async fn a_redis_that_loads_its_data_is_not_there_yet() {
-    // Three seconds for what follows, and it answers meanwhile.
+    // Loading the keys below takes three seconds, during which Redis still replies.
     let slowly = ["--key-load-delay", "1000", "--loading-process-events-interval-bytes", "1024"];
     let mut redis = Redis::start_with(&slowly).await;
     let fill = "for i = 1, 3000 do redis.call('SET', 'key' .. i, i) end";
@@ -118,17 +118,17 @@ async fn a_redis_that_loads_its_data_is_not_there_yet() {
     redis.kill();
     until(&server, "degraded").await;
     redis.launch();
-    eventually("a Redis that loads", || async { is_loading(&redis) }, |loads| *loads).await;
+    eventually("Redis to start loading", || async { is_loading(&redis) }, |loads| *loads).await;
     let mut looked = 0;
     loop {
         let health = health(&server).await;
         if !is_loading(&redis) {
             break;
         }
-        assert_eq!(health["status"], "degraded", "look {looked}");
+        assert_eq!(health["status"], "degraded", "check {looked}");
         looked += 1;
     }
-    assert!(looked > 0, "nobody has looked in time");
+    assert!(looked > 0, "Redis finished loading before the first check");
     until(&server, "healthy").await;
 }
 
@@ -156,7 +156,7 @@ async fn a_password_is_used_and_never_told() {
     let named = apart.env("REDIS_URL", &url).start().await;
     until(&named, "healthy").await;
     for node in [&wrong, &server, &named] {
-        assert!(!node.says(PASSWORD) && !node.says("game-password"), "the log tells a password");
+        assert!(!node.says(PASSWORD) && !node.says("game-password"), "a password appears in the logs");
     }
 }
 
@@ -175,7 +175,7 @@ async fn a_bad_address_is_refused_at_the_start_without_being_shown() {
 
 #[tokio::test]
 async fn tls_is_spoken_with_servers_whose_certificate_is_trusted() {
-    let folder = tempfile::tempdir().expect("make a temporary folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let script = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 2 -keyout key.pem \
         -out cert.pem -subj /CN=localhost -addext subjectAltName=DNS:localhost -addext basicConstraints=critical,CA:FALSE";
     let made = Command::new("/bin/sh").args(["-c", script]).current_dir(&folder).output();

@@ -1,4 +1,4 @@
-//! Of a player who was erased, Redis keeps nothing but empty keys that expire.
+//! After a player is erased, Redis only keeps empty keys that expire.
 
 use super::several::Servers;
 use crate::control::{operate, said};
@@ -7,7 +7,7 @@ use crate::harness::redis::Redis;
 use crate::harness::{eventually, team};
 use crate::tokens::{Holder, wanting_tokens};
 
-/// The keys that have this text in their name or in their value, without those that only fence off a former leader.
+/// Returns the keys whose name or value contains `text`, except those that only hold a fence against a previous leader.
 fn naming(redis: &Redis, text: &str) -> Vec<String> {
     let names = |key: &String| {
         let read = |how| redis.try_ask::<Vec<String>>(redis::cmd(how).arg(key)).unwrap_or_default();
@@ -30,14 +30,14 @@ async fn his_logins_connection_and_ticket_go_also_if_redis_hangs_meanwhile() {
         let client = ann.dial(&server).open().await;
         client.ok("joinMatchmaking", &[team::schema(0, &ann.id)]).await;
         let hers = async || naming(&redis, &ann.id);
-        // Her login twice, her connection, her ticket, and the queue.
-        eventually("all her keys", hers, |keys| keys.len() >= 5).await;
+        // Two session keys, the connection, the ticket, and the queue.
+        eventually("all of Ann's keys", hers, |keys| keys.len() >= 5).await;
         if hangs {
             redis.pause();
         }
         said(&operate(&server, &["player", "erase", &ann.id, "--yes"]).await);
         redis.unpause();
-        eventually("none of her keys", hers, Vec::is_empty).await;
+        eventually("Ann's keys to be removed", hers, Vec::is_empty).await;
     }
-    assert!(!naming(&redis, &bob.id).is_empty(), "others stay");
+    assert!(!naming(&redis, &bob.id).is_empty(), "other players' keys remain");
 }

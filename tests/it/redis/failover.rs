@@ -1,5 +1,4 @@
-//! A Redis that is not, or no longer, the one that takes writes; one that does not know its own address; and a user who may
-//! not do everything.
+//! Redis replicas and failovers, a Redis Cluster that does not know its own address, and users with limited ACLs.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,8 +15,8 @@ use crate::harness::ports::Port;
 use crate::harness::process::Options;
 use crate::harness::redis::Redis;
 
-/// An address that leads elsewhere from now on, as that of a service does after a failover: what was connected before stays
-/// where it is.
+/// A TCP proxy whose target can be changed, like a service address after a failover. Existing connections keep their
+/// old target.
 struct Door {
     port: u16,
     leads_to: Arc<AtomicU16>,
@@ -27,7 +26,7 @@ struct Door {
 impl Door {
     async fn to(redis: &Redis) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let port = listener.local_addr().expect("it is bound").port();
+        let port = listener.local_addr().expect("the listener is bound").port();
         let leads_to = Arc::new(AtomicU16::new(redis.port()));
         let target = leads_to.clone();
         let task = tokio::spawn(async move {
@@ -54,30 +53,30 @@ impl Drop for Door {
     }
 }
 
-/// Makes one the replica of another, and waits until it has everything.
+/// Makes one server a replica of another, and waits until it has synchronised.
 pub(super) async fn follow(replica: &Redis, primary: &Redis) {
     let port = primary.port().to_string();
     let () = replica.ask(redis::cmd("REPLICAOF").arg("127.0.0.1").arg(port));
     let info = || async { replica.ask::<String>(redis::cmd("INFO").arg("replication")) };
-    eventually("a whole replica", info, |info| info.contains("master_link_status:up")).await;
+    eventually("the replica to synchronise", info, |info| info.contains("master_link_status:up")).await;
 }
 
-/// Waits until the whole mirror is there, and gives what it says of itself.
+/// Waits until the mirror is complete, and returns its status hash.
 pub(super) async fn mirrored(redis: &Redis) -> Fields {
     let told =
         || async { redis.ask::<Fields>(redis::cmd("HGETALL").arg("arcadia:mirror:applied")) };
-    eventually("a whole mirror", told, |told| told.contains_key("index")).await
+    eventually("a complete mirror", told, |told| told.contains_key("index")).await
 }
 
-/// The connections that subscribe there, by the numbers that the server gives them.
+/// Returns the client ids of the server's pub/sub connections.
 fn hear(redis: &Redis) -> Vec<u64> {
     let list: String = redis.ask(redis::cmd("CLIENT").arg("LIST").arg("TYPE").arg("pubsub"));
     let id = |line: &str| line.strip_prefix("id=")?.split(' ').next()?.parse().ok();
-    // Sentinels find each other in this way.
+    // Exclude Sentinels, which use pub/sub to discover each other.
     list.lines().filter(|line| !line.contains("name=sentinel")).filter_map(id).collect()
 }
 
-/// The same, once there is one.
+/// Waits until there is exactly one subscriber, and returns its id.
 pub(super) async fn subscribers(redis: &Redis) -> Vec<u64> {
     eventually("a subscription", || async { hear(redis) }, |ids| ids.len() == 1).await
 }
@@ -97,9 +96,9 @@ async fn after_a_failover_the_new_primary_is_written_to_and_heard() {
     follow(&one, &other).await;
     let before = mirrored(&other).await["at"].clone();
     let told = || async { mirrored(&other).await["at"].clone() };
-    eventually("the mirror to go on in the new primary", told, |at| *at > before).await;
+    eventually("the mirror to continue on the new primary", told, |at| *at > before).await;
     subscribers(&other).await;
-    assert_eq!(hear(&one), [0; 0], "nobody stays at the old one");
+    assert_eq!(hear(&one), [0; 0], "no subscriber remains on the old primary");
     until(&server, "healthy").await;
 }
 
@@ -111,7 +110,7 @@ async fn a_replica_that_stays_one_is_read_and_looked_at_again_now_and_then() {
     let degraded = until(&server, "degraded").await;
     let told = &degraded["details"]["redis"];
     assert_eq!((&told["reachable"], &told["takesWrites"]), (&true.into(), &false.into()));
-    // Each time the subscription goes where commands go.
+    // The subscription is re-established on every reconnect, together with the command connection.
     let mut seen = BTreeSet::new();
     while seen.len() < 4 {
         seen.insert(subscribers(&other).await);
@@ -121,9 +120,9 @@ async fn a_replica_that_stays_one_is_read_and_looked_at_again_now_and_then() {
 
     let () = other.ask(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
     until(&server, "healthy").await;
-    // Lines are written by a thread of their own.
+    // Log lines are written asynchronously, by another thread.
     let said = || async { server.says("Redis takes writes again") };
-    eventually("a word that it takes writes", said, |said| *said).await;
+    eventually("the log line about accepting writes again", said, |said| *said).await;
 }
 
 #[tokio::test]
@@ -139,17 +138,17 @@ async fn of_several_servers_the_one_that_takes_writes_is_used() {
     follow(&one, &other).await;
     let before = mirrored(&other).await["at"].clone();
     let told = || async { mirrored(&other).await["at"].clone() };
-    eventually("the mirror to go on", told, |at| *at > before).await;
+    eventually("the mirror to continue", told, |at| *at > before).await;
 }
 
-/// A Redis Cluster of one server that has met no other.
+/// Starts a Redis Cluster with a single server that has never met another.
 async fn cluster_of_one() -> (Redis, Port) {
     let bus = Port::take();
     let args = ["--cluster-enabled", "yes", "--cluster-port", &bus.number.to_string()];
     let redis = Redis::start_with(&args).await;
     let () = redis.ask(redis::cmd("CLUSTER").arg("ADDSLOTSRANGE").arg(0).arg(16_383));
     let state = || async { redis.ask::<String>(redis::cmd("CLUSTER").arg("INFO")) };
-    eventually("a whole cluster", state, |state| state.contains("cluster_state:ok")).await;
+    eventually("the cluster state to be ok", state, |state| state.contains("cluster_state:ok")).await;
     (redis, bus)
 }
 
@@ -161,7 +160,7 @@ async fn a_cluster_of_one_that_does_not_know_its_address_has_the_whole_mirror() 
     assert_eq!(server.log().count("Redis is away"), 0);
 }
 
-/// What the README says that a user needs.
+/// The ACL permissions that the README requires.
 const RIGHTS: [&str; 8] = [
     "~arcadia:*",
     "&*",
@@ -190,7 +189,8 @@ async fn a_user_with_the_rights_that_the_readme_names_is_enough_also_in_a_cluste
         assert_eq!(server.log().count("may not do"), 0);
         drop(server);
 
-        // Without the right to ask which server it is, that is found out in another way; and the log says what is missing.
+        // Without permission for INFO, the server type is detected in another way, and the missing permission is
+        // logged.
         let () = redis.ask(&redis::cmd("FLUSHALL"));
         let url = user(&redis, "plain", &RIGHTS);
         let server = Options::default().env("REDIS_URL", &url).start().await;

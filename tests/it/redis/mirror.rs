@@ -1,4 +1,4 @@
-//! Rooms, the queue and connections, as another service reads them.
+//! The Redis mirror of rooms, the queue and connections, as another service reads it.
 
 use std::time::Duration;
 
@@ -32,12 +32,12 @@ async fn rooms_queue_and_connections_come_and_go_with_what_happens() {
     let (a, b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
     a.join().await;
     let waiting = || async { Seen::of(&redis) };
-    // Key by key: what was looked at first may have been written since.
+    // Keys are read one at a time, so those read first may have changed since.
     let is_told = |seen: &Seen| {
         let is_queued = seen.queue.contains(&a.id) && seen.queued.contains_key(&a.id);
         is_queued && [&a, &b].iter().all(|fighter| seen.connections.contains_key(&fighter.id))
     };
-    let seen = eventually("a place in the queue", waiting, is_told).await;
+    let seen = eventually("the ticket in the queue", waiting, is_told).await;
     let ticket = &seen.queued[&a.id];
     let team: Value = serde_json::from_str(&ticket["playerData"]).expect("a team is JSON");
     assert_eq!(team["name"], a.team["name"]);
@@ -74,8 +74,8 @@ async fn rooms_queue_and_connections_come_and_go_with_what_happens() {
     let Duel { a, .. } = duel;
     drop(a);
     let gone = || async { redis.ask::<Fields>(redis::cmd("HGETALL").arg(&player)) };
-    let left = eventually("a goodbye", gone, |left| left.len() == 1).await;
-    assert!(left.contains_key("fence"), "what is gone can't come back: {left:?}");
+    let left = eventually("the connection to be removed", gone, |left| left.len() == 1).await;
+    assert!(left.contains_key("fence"), "a fence stops the removed key from being restored: {left:?}");
     let expires: i64 = redis.ask(redis::cmd("TTL").arg(&player));
     assert!((1..=3_600).contains(&expires), "{expires}");
 }
@@ -114,7 +114,7 @@ async fn the_mirror_is_whole_again_after_a_flush_an_empty_restart_a_pause_and_a_
         seen.tells(&[&waiting], &[(&duel, "active")])
             && seen.rooms[&duel.room].contains_key("battleState")
     };
-    eventually("the same mirror with its battle", seen, state).await;
+    eventually("the restored mirror with its battle", seen, state).await;
 
     redis.kill();
     waiting.client.ok("cancelMatchmaking", &[]).await;
@@ -147,7 +147,7 @@ async fn a_leader_that_hung_overwrites_nothing_and_brings_nothing_back() {
     waiting.join().await;
     until(&redis, &[&waiting], &[]).await;
     let before = term(&redis);
-    // In the middle of it all.
+    // Pause the leader while a change is in flight.
     let pausing = async { trio.nodes[leader].pause() };
     let (_, ()) = tokio::join!(waiting.client.ok("cancelMatchmaking", &[]), pausing);
     let duel = Duel::started(&trio.nodes[other]).await;
@@ -160,7 +160,7 @@ async fn a_leader_that_hung_overwrites_nothing_and_brings_nothing_back() {
         let status = Http::get(&trio.nodes[leader], "/health").send().await.json();
         status["cluster"]["details"]["redis"].clone()
     };
-    let told = eventually("a former leader that knows it", follows, |it| {
+    let told = eventually("the old leader to stop writing the mirror", follows, |it| {
         it["reachable"] == true && it["mirror"].is_null()
     });
     told.await;
@@ -190,11 +190,11 @@ async fn fences_hold_back_who_writes_something_older() {
         let mut lines = page.lines().filter(|line| line.contains("serverv2_mirror_writes_total"));
         lines.any(|line| line.contains("refused") && !line.ends_with(" 0"))
     };
-    eventually("a refusal", refused, counted).await;
+    eventually("a rejected write", refused, counted).await;
     let fields: Fields = redis.ask(redis::cmd("HGETALL").arg(&key));
     assert_eq!((&fields["status"], &fields["fence"]), (&"x".to_owned(), &newer));
 
-    // Somebody leads in a later term: this node writes nothing any more.
+    // Simulate a leader with a later term. This node must stop writing.
     let () = redis.ask(redis::cmd("HSET").arg("arcadia:mirror:applied").arg("term").arg(999));
     let index = told(&redis)["index"].clone();
     let late = Fighter::new(&server, 2).await;
@@ -202,7 +202,7 @@ async fn fences_hold_back_who_writes_something_older() {
     let health = || async {
         Http::get(&server, "/health").send().await.json()["cluster"]["details"]["redis"].clone()
     };
-    eventually("a node that does not write", health, |it| it["mirror"].is_null()).await;
+    eventually("the node to stop writing", health, |it| it["mirror"].is_null()).await;
     assert_eq!(told(&redis)["index"], index);
     assert!(Seen::of(&redis).queue.is_empty());
 }
@@ -230,7 +230,7 @@ async fn keys_of_nothing_are_removed_and_lost_ones_come_back() {
 
 async fn until_text_is_gone(redis: &Redis) {
     let kind = || async { redis.ask::<String>(redis::cmd("TYPE").arg("arcadia:room:text")) };
-    eventually("a fence where text was", kind, |kind| kind == "hash").await;
+    eventually("the string key to be replaced by a fence", kind, |kind| kind == "hash").await;
 }
 
 #[tokio::test]
@@ -262,7 +262,7 @@ async fn another_clusters_mirror_is_refused_until_it_is_taken_over() {
 #[tokio::test]
 async fn nobody_waits_for_the_mirror() {
     let redis = Redis::start().await;
-    // Whoever waited for it would wait for longer than a client is told that its request is lost.
+    // With this timeout, any request that waited for the mirror would itself time out.
     let options = Options::default().env("REDIS_URL", redis.url()).env("REDIS_TIMEOUT_MS", "10000");
     let server = options.start().await;
     let first = Duel::started(&server).await;
@@ -274,7 +274,7 @@ async fn nobody_waits_for_the_mirror() {
     until(&redis, &[], &[(&first, "active"), (&second, "ended")]).await;
 }
 
-/// A trio's rooms, queue and instances, in several servers that are one Redis.
+/// Checks that a three-node cluster mirrors its rooms, queue and instances into a Redis Cluster.
 pub(super) async fn all_in(redis: &ThreeMasters) {
     let trio = Trio::start_with(|_, options| options.env("REDIS_URL", &redis.url())).await;
     let instances = || async { redis.keys("arcadia:service:instance:*").len() };
@@ -294,7 +294,7 @@ pub(super) async fn all_in(redis: &ThreeMasters) {
     eventually("three instances", instances, |instances| *instances == 3).await;
 }
 
-/// A trio's logins and revocations, in several servers that are one Redis.
+/// Checks that a three-node cluster mirrors its logins and revocations into Redis or a Redis Cluster.
 pub(super) async fn logins_in(redis: &impl Servers, url: &str) {
     let trio = Trio::start_with(|_, options| wanting_tokens(options).env("REDIS_URL", url)).await;
     let ann = Holder::of(&trio.nodes[0]).await;
@@ -318,7 +318,7 @@ pub(super) async fn logins_in(redis: &impl Servers, url: &str) {
         let fields = |key: &String| redis.about::<Fields>(key, redis::cmd("HGETALL").arg(key));
         told.iter().map(fields).all(|fields| fields.len() == 1 && fields.contains_key("fence"))
     };
-    eventually("a login that is over", left, |left| *left).await;
+    eventually("the login to be removed", left, |left| *left).await;
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
-//! A Redis that dies, forgets, hangs, can't be reached or is full, while three nodes are busy: nobody notices, nothing
-//! is lost, and soon behind its return other services are told all that is.
+//! Redis crashes, is flushed, hangs, is unreachable or is full while three nodes are under load. Players are
+//! unaffected, nothing is lost, and Redis has the complete state soon after it recovers.
 //!
-//! No clock is asked how long a player waited: `tests/bench/outage.rs` does that, with longer outages.
+//! Player latency is not measured here. `tests/bench/outage.rs` does that, with longer outages.
 
 mod arena;
 mod whole;
@@ -22,28 +22,28 @@ use crate::harness::redis::Redis;
 use crate::harness::{Answer, Duel, Http, Server, eventually, turn, within};
 use crate::tokens::{Holder, by, is_dismissed, wanting_tokens};
 
-/// What becomes of Redis.
+/// Fault injected into Redis.
 #[derive(Clone, Copy, PartialEq)]
 enum Fault {
-    /// It dies and comes back with nothing.
+    /// Redis is killed and restarts empty.
     Killed,
-    /// Somebody empties it.
+    /// Redis is flushed.
     Flushed,
-    /// It takes connections and never answers.
+    /// Redis accepts connections but never replies.
     Paused,
-    /// What the leader sends to it, and it to the leader, does not arrive.
+    /// The network between the leader and Redis is partitioned.
     CutFromLeader,
-    /// It takes no writes.
+    /// Redis rejects writes.
     Full,
 }
 
 impl Fault {
-    /// How long it lasts: longer than any connection is waited for.
+    /// Returns the duration of the fault, which exceeds every connection timeout.
     fn lasts(self) -> Duration {
         Duration::from_secs(if self == Self::Flushed { 0 } else { 5 })
     }
 
-    /// Whether a node notices it.
+    /// Whether the fault degrades a node.
     fn hurts(self, is_leader: bool) -> bool {
         match self {
             Self::Killed | Self::Paused | Self::Full => true,
@@ -101,12 +101,12 @@ async fn a_redis_that_is_full_costs_nobody_anything_and_is_told_all() {
 async fn live_through(fault: Fault) {
     let _turn = turn().await;
     let mut redis = Redis::start().await;
-    // A way of its own from each node.
+    // Each node has its own link to Redis.
     let links = Links::to(&[redis.port(); 3]).await;
     let trio = Trio::start_with(|at, options| {
         let way = format!("redis://{}", links.address(at, at));
         let url = if fault == Fault::CutFromLeader { &way } else { redis.url() };
-        // Who stands still here does so for as long as the test wants.
+        // Battles stay idle for as long as the test needs, so turns must not time out.
         wanting_tokens(options).env("REDIS_URL", url).env("TURN_TIME_LIMIT", "300")
     })
     .await;
@@ -154,7 +154,7 @@ async fn live_through(fault: Fault) {
         let truth =
             Truth { nodes, waiting: &waiting, standing, logged_in, revoked, since_ms: back_ms };
         let missing = || truth.missing(&redis);
-        within(PROMISED, back, "whole picture in Redis", missing, Vec::is_empty).await;
+        within(PROMISED, back, "complete state in Redis", missing, Vec::is_empty).await;
         are_as(nodes, |_| false).await;
 
         waiting.client.ok("cancelMatchmaking", &[]).await;
@@ -164,7 +164,7 @@ async fn live_through(fault: Fault) {
     tokio::join!(arena.fight(nodes), story);
 }
 
-/// Waits until nodes say of themselves that they are degraded, or healthy; clients may come to all of them.
+/// Waits until each node reports degraded or healthy, as expected, and checks that all are ready.
 async fn are_as(nodes: &[Server], degraded: impl Fn(usize) -> bool) {
     for (at, node) in nodes.iter().enumerate() {
         let status = if degraded(at) { "degraded" } else { "healthy" };
@@ -173,8 +173,8 @@ async fn are_as(nodes: &[Server], degraded: impl Fn(usize) -> bool) {
     }
 }
 
-/// A login, sessions, a refresh and a logout, each through another node; the logout holds on all of them at once. Gives
-/// the token that counts no more, and whose it was.
+/// Logs in, lists sessions, refreshes and logs out, using different nodes, and checks that the logout applies on all of
+/// them immediately. Returns the revoked token and its player id.
 async fn log_in_and_out(nodes: &[Server], at: usize) -> (String, String) {
     let [here, there, elsewhere] = [0, 1, 2].map(|further| &nodes[(at + further) % 3]);
     let holder = Holder::of(here).await;
@@ -201,19 +201,19 @@ async fn log_in_and_out(nodes: &[Server], at: usize) -> (String, String) {
     };
     assert_eq!(sure(logout).await.status, 200);
     for node in nodes {
-        assert_eq!(sure(|| verify(node)).await.status, 401, "it holds on every node");
+        assert_eq!(sure(|| verify(node)).await.status, 401, "the logout applies on every node");
         assert_eq!(sure(|| next(&refresh, node).send()).await.status, 401);
     }
     is_dismissed(&client).await;
     (access, holder.id)
 }
 
-/// Asks until the node answers that is sure of what it knows: a machine may be too busy for that for a moment.
+/// Retries while the node responds with 503 because its state is stale, which can happen briefly on a busy host.
 async fn sure<F: Future<Output = Answer>>(ask: impl FnMut() -> F) -> Answer {
-    eventually("a node that is sure", ask, |answer| answer.status != 503).await
+    eventually("a node with fresh state", ask, |answer| answer.status != 503).await
 }
 
 fn wall_ms() -> u64 {
-    let wall = SystemTime::now().duration_since(UNIX_EPOCH).expect("it is later");
-    u64::try_from(wall.as_millis()).expect("it is small")
+    let wall = SystemTime::now().duration_since(UNIX_EPOCH).expect("the clock is after the Unix epoch");
+    u64::try_from(wall.as_millis()).expect("the time fits in a u64")
 }

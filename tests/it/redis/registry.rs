@@ -1,4 +1,4 @@
-//! The registry of instances, as another service reads it.
+//! The service registry, as another service reads it.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use crate::harness::cluster::Trio;
 use crate::harness::redis::Redis;
 use crate::harness::{connected_guest, eventually};
 
-/// Ids of all instances, in order.
+/// Returns the sorted ids of all instances.
 pub(super) fn instances(redis: &Redis) -> Vec<String> {
     let mut ids: Vec<String> = redis.ask(redis::cmd("SMEMBERS").arg("arcadia:service:instances"));
     ids.sort();
     ids
 }
 
-/// What one of them says of itself.
+/// Returns an instance's entry.
 pub(super) fn instance(redis: &Redis, id: &str) -> BTreeMap<String, String> {
     redis.ask(redis::cmd("HGETALL").arg(format!("arcadia:service:instance:{id}")))
 }
@@ -33,7 +33,7 @@ async fn each_node_is_registered_with_its_load_again_after_a_flush_and_not_after
     until_all(&redis, &all).await;
     let (_, _client) = connected_guest(&trio.nodes[1]).await;
     let told = || async { instance(&redis, "node-2") };
-    let told = eventually("its socket", told, |told| told["connections"] == "1").await;
+    let told = eventually("the socket to be counted", told, |told| told["connections"] == "1").await;
     let port = trio.nodes[1].address().port().to_string();
     assert_eq!((told["id"].as_str(), &told["port"]), ("node-2", &port));
     assert_eq!(told["status"], "healthy");

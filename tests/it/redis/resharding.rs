@@ -1,5 +1,5 @@
-//! Slots of a Redis Cluster that move to another server while the mirror is written: in the steps in which `redis-cli`
-//! moves them, and only those that have keys.
+//! Resharding a Redis Cluster while the mirror is being written. Slots are migrated in the same steps as by
+//! `redis-cli`, but only those that have keys.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::harness::{Duel, Fighter, Http, Server, eventually};
 
 const QUEUE: &str = "arcadia:matchmaking:queue";
 
-/// A slot on its way.
+/// A slot migration.
 struct Move<'a> {
     slot: u64,
     from: &'a Redis,
@@ -30,21 +30,21 @@ impl Move<'_> {
         command
     }
 
-    /// From now on a key may be here or there.
+    /// Starts the migration. From now on, a key may be on either server.
     fn begin(&self) {
         let id = |redis: &Redis| redis.ask::<String>(cmd("CLUSTER").arg("MYID"));
         let () = self.to.ask(self.about("SETSLOT").arg("IMPORTING").arg(id(self.from)));
         let () = self.from.ask(self.about("SETSLOT").arg("MIGRATING").arg(id(self.to)));
     }
 
-    /// Takes the keys along, one by one, and tells all servers where the slot is.
+    /// Migrates the keys one by one, and announces the slot's new owner to all servers.
     fn end(&self, cluster: &ThreeMasters) {
         while let [key, ..] =
             &self.from.ask::<Vec<String>>(self.about("GETKEYSINSLOT").arg(1_000))[..]
         {
             let mut command = cmd("MIGRATE");
             command.arg("127.0.0.1").arg(self.to.port()).arg(key).arg(0).arg(5_000);
-            // It may have expired meanwhile.
+            // The key may have expired in the meantime.
             let _: String = self.from.ask(&command);
         }
         let id: String = self.to.ask(cmd("CLUSTER").arg("MYID"));
@@ -59,7 +59,7 @@ fn slot_of(redis: &Redis, key: &str) -> u64 {
     redis.ask(cmd("CLUSTER").arg("KEYSLOT").arg(key))
 }
 
-/// A node that takes no Redis for dead because this machine is busy.
+/// Starts a node with a Redis timeout long enough for a busy host.
 async fn beside(cluster: &ThreeMasters) -> Server {
     let options = Options::default().env("REDIS_URL", &cluster.url());
     options.env("REDIS_TIMEOUT_MS", "1000").start().await
@@ -80,9 +80,10 @@ async fn a_slot_that_stays_half_moved_makes_no_redis_away() {
     waiting.client.ok("cancelMatchmaking", &[]).await;
     until(&cluster, &[], &[]).await;
 
-    // The set of the queue is empty, which is as good as gone, and its fence is there: neither server takes both.
+    // The queue's set is empty and so does not exist, but its fence does. Neither server accepts a command on both
+    // keys.
     let from = cluster.of(QUEUE);
-    let to = cluster.masters.iter().find(|it| it.port() != from.port()).expect("there are three");
+    let to = cluster.masters.iter().find(|it| it.port() != from.port()).expect("there are three masters");
     let moving = Move { slot: slot_of(from, QUEUE), from, to };
     moving.begin();
     waiting.join().await;
@@ -113,7 +114,7 @@ async fn a_server_that_is_given_its_first_slot_is_written_to_before_it_has_all_o
     moving.begin();
     waiting.join().await;
     let keys = || async { moving.to.ask::<u64>(&moving.about("COUNTKEYSINSLOT")) };
-    eventually("a place in the queue at the new server", keys, |keys| *keys > 0).await;
+    eventually("the ticket on the new server", keys, |keys| *keys > 0).await;
     moving.end(&cluster);
     until(&cluster, &[&waiting], &[]).await;
     goes_on(&server).await;
@@ -148,7 +149,7 @@ async fn the_mirror_is_whole_when_its_slots_have_moved_to_a_new_server_meanwhile
     });
     duel.attack_once(-1).await;
     while !moving.is_finished() {
-        // Two are paired at once, so they wait one after the other.
+        // Two queued players would be matched immediately, so they queue one at a time.
         for player in &players {
             player.join().await;
             player.client.ok("cancelMatchmaking", &[]).await;

@@ -1,4 +1,4 @@
-//! What another service sees of rooms, queue and connections, and how soon it is what they are.
+//! Reads the mirror of rooms, the queue and connections as another service would, and waits for it to converge.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -8,14 +8,14 @@ use tokio::time::Instant;
 use super::several::Servers;
 use crate::harness::{Duel, Fighter, within};
 
-/// The mirror is what the state is soon behind a change, and behind the return of a Redis that was away: within 5 s on a
-/// machine that has time for that, which chaos looks at (I9). Others get four times that.
+/// Timeout for the mirror to converge after a change, or after Redis recovers. The target is 5 s on an idle host, which
+/// the chaos tests check (I9). These tests allow four times that.
 pub(super) const PROMISED: Duration = Duration::from_secs(20);
 
-/// A hash.
+/// Fields of a Redis hash.
 pub(super) type Fields = BTreeMap<String, String>;
 
-/// What another service sees, without fences.
+/// Contents of the mirror, without fences.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Seen {
     pub(super) rooms: BTreeMap<String, Fields>,
@@ -47,7 +47,8 @@ impl Seen {
         }
     }
 
-    /// Whether this is what these players know of themselves: who waits, and whose room is how.
+    /// Whether the mirror shows exactly these queued players and these rooms with their statuses, with all their
+    /// players connected.
     pub(super) fn tells(&self, waiting: &[&Fighter], duels: &[(&Duel, &str)]) -> bool {
         let ids = |fighters: &[&Fighter]| -> BTreeSet<String> {
             fighters.iter().map(|fighter| fighter.id.clone()).collect()
@@ -67,7 +68,7 @@ impl Seen {
     }
 }
 
-/// Waits until this is in the mirror.
+/// Waits until the mirror shows this state.
 pub(super) async fn until(
     redis: &impl Servers,
     waiting: &[&Fighter],
@@ -75,5 +76,5 @@ pub(super) async fn until(
 ) -> Seen {
     let seen = || async { Seen::of(redis) };
     let tells = |seen: &Seen| seen.tells(waiting, duels);
-    within(PROMISED, Instant::now(), "the mirror of this", seen, tells).await
+    within(PROMISED, Instant::now(), "the expected mirror state", seen, tells).await
 }

@@ -1,4 +1,4 @@
-//! A Redis that Sentinels watch: a node asks them where the primary is, and follows it.
+//! Redis with Sentinel: a node discovers the primary through the Sentinels, and follows failovers.
 
 use redis::cmd;
 
@@ -29,7 +29,7 @@ async fn when_the_primary_dies_the_one_that_sentinels_choose_is_written_to_and_h
     until(&one, &[&waiting], &[(&duel, "active")]).await;
     subscribers(&one).await;
 
-    // Two of three are enough to choose, and to be asked.
+    // Two of three Sentinels are enough for a failover and for discovery.
     sentinels.kill(0);
     one.kill();
     waiting.client.ok("cancelMatchmaking", &[]).await;
@@ -48,10 +48,10 @@ async fn a_primary_that_does_not_know_that_it_is_none_any_more_is_left() {
     let server = watched_by(&sentinels).start().await;
     mirrored(&one).await;
     let mut command = cmd("SENTINEL");
-    let () = sentinels.ask(0, command.arg("REMOVE").arg(NAME)).expect("it watches it");
+    let () = sentinels.ask(0, command.arg("REMOVE").arg(NAME)).expect("the Sentinel monitors the primary");
     let mut command = cmd("SENTINEL");
     command.arg("MONITOR").arg(NAME).arg("127.0.0.1").arg(other.port()).arg(1);
-    let () = sentinels.ask(0, &command).expect("it can watch it");
+    let () = sentinels.ask(0, &command).expect("the Sentinel accepts the new primary");
     mirrored(&other).await;
     subscribers(&other).await;
     until_it_is(&server, "healthy").await;

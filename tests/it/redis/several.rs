@@ -1,16 +1,16 @@
-//! A Redis Cluster of three masters carries all that one server does.
+//! A Redis Cluster with three masters supports everything that a single server does.
 
 use redis::{Cmd, FromRedisValue};
 
 use super::mirror;
 use crate::harness::redis::{Redis, ThreeMasters};
 
-/// One Redis, or several that are one.
+/// A single Redis server or a Redis Cluster.
 pub(super) trait Servers {
-    /// All keys of a pattern.
+    /// Returns all keys that match a pattern.
     fn keys(&self, pattern: &str) -> Vec<String>;
 
-    /// A command about one key.
+    /// Runs a command on the server that owns `key`.
     fn about<T: FromRedisValue>(&self, key: &str, command: &Cmd) -> T;
 }
 

@@ -1,4 +1,4 @@
-//! What operators are told of the mirror: `/health` and the numbers on the page.
+//! Monitoring of the mirror, through `/health` and the metrics.
 
 use serde_json::Value;
 
@@ -9,12 +9,12 @@ use crate::harness::{Duel, Http, Server, connected_guest, eventually};
 use crate::metrics::exposition::Page;
 use crate::metrics::scrape;
 
-/// What `/health` says of Redis.
+/// Returns the Redis section of `/health`.
 async fn health(node: &Server) -> Value {
     Http::get(node, "/health").send().await.json()["cluster"]["details"]["redis"].clone()
 }
 
-/// The places of the nodes that say that they write the mirror, at `/health` and on their pages.
+/// Returns the indices of the nodes that report being the mirror's writer, according to `/health` and to the metrics.
 async fn writers(nodes: &[&Server]) -> (Vec<usize>, Vec<usize>) {
     let (mut by_health, mut by_page) = (Vec::new(), Vec::new());
     for (at, node) in nodes.iter().enumerate() {
@@ -49,7 +49,7 @@ async fn the_leader_alone_says_how_far_the_mirror_is_and_the_next_leader_after_i
     let whole = |(mirror, applied): &(Value, Option<u64>)| {
         mirror["applied"].as_u64() == *applied && mirror["lagEntries"] == 0
     };
-    eventually("a mirror without a lag", status, whole).await;
+    eventually("the mirror to catch up", status, whole).await;
 
     trio.nodes[leader].kill9();
     let rest: Vec<&Server> = trio.nodes.iter().filter(|node| node.is_running()).collect();
@@ -81,25 +81,25 @@ async fn the_page_counts_what_is_written_removed_refused_orphaned_and_projected_
     eventually("two connections and a room", page, written).await;
     let orphan = "arcadia:room:V1StGXR8_Z5jdHi6B-myT";
     let () = redis.ask(redis::cmd("HSET").arg(orphan).arg("status").arg("active"));
-    eventually("a key of nothing", page, |page| writes(page, "orphaned") >= 1.0).await;
+    eventually("an orphaned key", page, |page| writes(page, "orphaned") >= 1.0).await;
     let room = format!("arcadia:room:{}", duel.room);
     let cluster: String =
         redis.ask(redis::cmd("HGET").arg("arcadia:mirror:applied").arg("cluster"));
     let newer = format!("{cluster}:999999999");
     let () = redis.ask(redis::cmd("HSET").arg(&room).arg("fence").arg(&newer));
-    eventually("a refusal", page, |page| writes(page, "refused") >= 1.0).await;
+    eventually("a rejected write", page, |page| writes(page, "refused") >= 1.0).await;
     let removed = writes(&page().await, "removed");
     let (id, client) = connected_guest(&server).await;
     let connection = format!("arcadia:player:connections:{id}");
     let there = || async { redis.ask::<bool>(redis::cmd("EXISTS").arg(&connection)) };
     eventually("a connection", there, |there| *there).await;
     drop(client);
-    eventually("a goodbye", page, |page| writes(page, "removed") > removed).await;
+    eventually("the connection to be removed", page, |page| writes(page, "removed") > removed).await;
 
     let projections = page().await.sum("serverv2_mirror_projections_total", &[]);
     let () = redis.ask(&redis::cmd("FLUSHALL"));
     let anew = |page: &Page| page.sum("serverv2_mirror_projections_total", &[]) > projections;
-    eventually("everything anew", page, anew).await;
+    eventually("a full projection", page, anew).await;
     let up_to_date = |page: &Page| {
         page.sum("serverv2_mirror_lag_entries", &[]) == 0.0
             && page.sum("serverv2_mirror_lag_seconds", &[]) == 0.0
@@ -110,7 +110,7 @@ async fn the_page_counts_what_is_written_removed_refused_orphaned_and_projected_
 #[tokio::test]
 async fn while_redis_does_not_answer_the_lag_grows_until_it_is_away() {
     let redis = Redis::start().await;
-    // So long that the lag can be seen before Redis is taken for dead.
+    // Use a timeout long enough to observe the lag before Redis is considered unreachable.
     let options = Options::default().env("REDIS_URL", redis.url()).env("REDIS_TIMEOUT_MS", "10000");
     let server = options.start().await;
     let page = || scrape(&server);

@@ -1,6 +1,6 @@
-//! Battles that go on whatever becomes of Redis: at each table one after the other, each of two new players on two
-//! nodes. A match, an answer or a message that is lost ends the test: whoever misses one waits for it in vain, and
-//! each state is compared with what the server says of it.
+//! Background battle load for the Redis outage tests. Each slot runs battles back to back, between two new players on
+//! different nodes. A lost match, ack or message fails the test with a timeout, and each client's state is compared
+//! with the server's.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -16,32 +16,32 @@ use crate::harness::knowledge::assert_same_story;
 use crate::harness::{Client, DEADLINE, Dial, Duel, Fighter, Server, eventually, team};
 use crate::tokens::Holder;
 
-/// Battles at once.
+/// Number of concurrent battles.
 const TABLES: usize = 3;
 
-/// What has happened so far.
+/// Progress of the load so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Score {
-    /// Matches made, turns begun, battles ended.
+    /// Counts of matches made, turns played and battles ended.
     pub(super) matches: usize,
     pub(super) turns: usize,
     pub(super) ended: usize,
 }
 
-/// A battle in which nobody moves.
+/// A battle whose players have paused.
 #[derive(Clone, Debug)]
 pub(super) struct Standing {
     pub(super) room: String,
-    /// Players and their sockets.
+    /// Player ids and their socket ids.
     pub(super) players: [(String, String); 2],
-    /// As both were told.
+    /// The current turn, as seen by both players.
     pub(super) turn: u64,
 }
 
 impl Standing {
     pub(super) async fn of(duel: &Duel) -> Self {
         let (a, b) = tokio::join!(duel.a.state(), duel.b.state());
-        assert_eq!(a["currentTurn"], b["currentTurn"], "both play the same turn");
+        assert_eq!(a["currentTurn"], b["currentTurn"], "both players are on the same turn");
         Self {
             room: duel.room.clone(),
             players: [&duel.a, &duel.b].map(|it| (it.id.clone(), it.client.socket_id())),
@@ -50,9 +50,9 @@ impl Standing {
     }
 }
 
-/// All tables.
+/// Runs the battles of all slots.
 pub(super) struct Arena {
-    /// Whose turn it is to queue: two who queue meet each other.
+    /// Held while queueing, so that the two players of a slot are matched with each other.
     queue: Mutex<()>,
     moves: watch::Sender<bool>,
     over: AtomicBool,
@@ -73,7 +73,7 @@ impl Arena {
         }
     }
 
-    /// Fights until it is over.
+    /// Runs battles until `end` is called.
     pub(super) async fn fight(&self, nodes: &[Server]) {
         let tables = (0..TABLES).map(|table| async move {
             let mut seed = table as u64;
@@ -89,7 +89,7 @@ impl Arena {
         *self.score.lock()
     }
 
-    /// Waits until so much more has happened.
+    /// Waits until the load has made this much more progress.
     pub(super) async fn more(&self, more: Score) {
         let before = self.score();
         let enough = |now: &Score| {
@@ -100,12 +100,12 @@ impl Arena {
         eventually("more battles", || async { self.score() }, enough).await;
     }
 
-    /// Nobody of the tables queues, and none of them is in the queue, as long as this is held.
+    /// While the returned guard is held, none of the load's players is in the queue or joins it.
     pub(super) async fn quiet(&self) -> MutexGuard<'_, ()> {
         self.queue.lock().await
     }
 
-    /// Lets everybody rest who has chosen; gives the battles that go on. Nobody may queue meanwhile.
+    /// Pauses all battles before their next choice, and returns those in progress. The queue must be locked.
     pub(super) async fn rest(&self, _quiet: &MutexGuard<'_, ()>) -> Vec<Standing> {
         self.moves.send_replace(false);
         let resting = || async { self.resting.load(Ordering::Relaxed) };
@@ -113,7 +113,7 @@ impl Arena {
         self.standing.lock().iter().flatten().cloned().collect()
     }
 
-    /// Lets all battles end; no others begin.
+    /// Lets the running battles finish, and starts no new ones.
     pub(super) fn end(&self) {
         self.over.store(true, Ordering::Relaxed);
         self.moves.send_replace(true);
@@ -137,10 +137,10 @@ impl Arena {
         self.score.lock().ended += 1;
         let (a, b) = (messages(&duel.a.client), messages(&duel.b.client));
         assert_same_story(&a, &b);
-        assert_eq!(a.last().expect("there was an end").data["reason"], "all_pet_fainted");
+        assert_eq!(a.last().expect("the battle has messages").data["reason"], "all_pet_fainted");
     }
 
-    /// Turn by turn to the end.
+    /// Plays a battle to its end.
     async fn play(&self, duel: &Duel, table: usize, seed: u64) {
         duel.ready().await;
         let mut rng = StdRng::seed_from_u64(seed);
@@ -148,7 +148,7 @@ impl Arena {
         let mut seen = -1;
         loop {
             let (a, b) = tokio::join!(next(duel, both[0], seen), next(duel, both[1], seen));
-            assert_eq!((a.sequence, &a.kind), (b.sequence, &b.kind), "both are told the same");
+            assert_eq!((a.sequence, &a.kind), (b.sequence, &b.kind), "both players receive the same message");
             seen = a.sequence;
             if a.kind == "BATTLE_END" {
                 return;
@@ -162,7 +162,7 @@ impl Arena {
         }
     }
 
-    /// Stays here while nobody may move.
+    /// Waits while the load is paused.
     async fn pause(&self, duel: &Duel, table: usize) {
         let mut moves = self.moves.subscribe();
         if *moves.borrow_and_update() {
@@ -171,21 +171,21 @@ impl Arena {
         let standing = Standing::of(duel).await;
         self.standing.lock()[table] = Some(standing);
         self.resting.fetch_add(1, Ordering::Relaxed);
-        // The sender is ours.
+        // The sender is owned by `self`, so this cannot fail.
         let _ = moves.wait_for(|moves| *moves).await;
         self.resting.fetch_sub(1, Ordering::Relaxed);
         self.standing.lock()[table] = None;
     }
 }
 
-/// The next message after this one that asks somebody to choose, or ends the battle.
+/// Waits for the next message after `seen` that prompts a player or ends the battle.
 async fn next(duel: &Duel, viewer: &Fighter, seen: i64) -> Message {
     let asks = |it: &Message| it.asks(&duel.a.id) || it.asks(&duel.b.id);
     let wanted = |it: &Message| it.sequence > seen && (it.kind == "BATTLE_END" || asks(it));
-    viewer.wait_message("that asks somebody to choose, or the end", wanted).await
+    viewer.wait_message("that prompts a player or ends the battle", wanted).await
 }
 
-/// A player who has just logged in at this node, with a socket there.
+/// Logs a new player in on this node and connects their socket.
 pub(super) async fn fighter(node: &Server, team: usize) -> Fighter {
     let holder = Holder::of(node).await;
     let session = format!("session-of-{}", &holder.id[..8]);
@@ -194,7 +194,7 @@ pub(super) async fn fighter(node: &Server, team: usize) -> Fighter {
     Fighter { id: holder.id, session, team, client }
 }
 
-/// Connects, again and again while the node is not sure whether the token counts: a machine may be too busy for that.
+/// Connects, retrying while the node's state is too stale to validate the token, which can happen on a busy host.
 pub(super) async fn let_in(dial: Dial) -> Client {
     let began = Instant::now();
     loop {
@@ -202,7 +202,7 @@ pub(super) async fn let_in(dial: Dial) -> Client {
             Ok(client) => return client,
             Err(why) => assert_eq!(why, "AUTHENTICATION_ERROR"),
         }
-        assert!(began.elapsed() < DEADLINE, "nobody is let in");
+        assert!(began.elapsed() < DEADLINE, "timed out connecting");
         sleep(Duration::from_millis(60)).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Whether Redis tells other services all that is: the mirror, logins, revoked tokens and the registry.
+//! Checks that Redis has the complete state: the mirror, logins, revoked tokens and the registry.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,24 +14,24 @@ use crate::redis::registry::{instance, instances};
 use crate::redis::seen::{Fields, Seen};
 use crate::redis::several::Servers;
 
-/// What is, as clients know it.
+/// The expected state, as the clients know it.
 pub(super) struct Truth<'a> {
-    /// Asked how far they are, if something is missing.
+    /// Nodes, whose mirror metrics are reported if something is missing.
     pub(super) nodes: &'a [Server],
-    /// The only one in the queue.
+    /// The only player in the queue.
     pub(super) waiting: &'a Fighter,
-    /// All battles that go on; everybody else is gone.
+    /// All battles in progress. All other players have disconnected.
     pub(super) standing: Vec<Standing>,
     /// Players who are logged in.
     pub(super) logged_in: Vec<String>,
-    /// Tokens that count no more, and whose they were.
+    /// Revoked tokens, with their player ids.
     pub(super) revoked: Vec<(String, String)>,
-    /// Instances have said how they are since then, milliseconds of wall time.
+    /// Earliest acceptable heartbeat of an instance, in wall-clock milliseconds.
     pub(super) since_ms: u64,
 }
 
 impl Truth<'_> {
-    /// What Redis tells otherwise.
+    /// Returns the differences between Redis and the expected state.
     pub(super) async fn missing(&self, redis: &Redis) -> Vec<String> {
         let state = self.waiting.client.ok("getServerState", &[]).await;
         let rooms = state["rooms"].as_u64().expect("a count") as usize;
@@ -50,7 +50,7 @@ impl Truth<'_> {
             let standing = self.standing.iter().find(|standing| standing.room == *id);
             let told = (room.get("status").map(String::as_str), turn(room));
             let is = standing.map_or(Some("ended"), |_| Some("active"));
-            // A battle's last state is best effort.
+            // The final state of an ended battle is only mirrored on a best-effort basis.
             let turn = standing.map_or(told.1, |standing| Some(standing.turn));
             must(told == (is, turn), format!("room {id}: {told:?}, not {is:?} {turn:?}"));
         }
@@ -67,11 +67,11 @@ impl Truth<'_> {
         must(told == sockets, format!("sockets {told:?}, not {sockets:?}"));
 
         for player in &self.logged_in {
-            must(logins(redis, player) > 0, format!("no login of {player}"));
+            must(logins(redis, player) > 0, format!("no login for {player}"));
         }
         for (token, player) in &self.revoked {
-            must(!revoked(redis, token).is_empty(), format!("no revocation of {player}"));
-            must(logins(redis, player) == 0, format!("a login of {player}, who is gone"));
+            must(!revoked(redis, token).is_empty(), format!("no revocation for {player}"));
+            must(logins(redis, player) == 0, format!("a login for {player}, who has logged out"));
         }
         let all = instances(redis);
         must(all == ["node-1", "node-2", "node-3"], format!("instances {all:?}"));
@@ -89,14 +89,14 @@ impl Truth<'_> {
     }
 }
 
-/// What a node says of its mirror and of Redis.
+/// Summarises a node's mirror and Redis metrics.
 async fn how_it_is(node: &Server) -> String {
     let page = scrape(node).await;
     let sum = |name: &str| page.sum(&format!("serverv2_{name}"), &[]);
     let [leads, term, writes] = ["raft_is_leader", "raft_term", "mirror_is_writer"].map(sum);
     let [lag, all, away] =
         ["mirror_lag_seconds", "mirror_projections_total", "redis_away"].map(sum);
-    format!("leads {leads} term {term} writes {writes} lag {lag} times {all} away {away}")
+    format!("leader {leads} term {term} writer {writes} lag {lag} projections {all} unreachable {away}")
 }
 
 fn turn(room: &Fields) -> Option<u64> {
@@ -104,7 +104,7 @@ fn turn(room: &Fields) -> Option<u64> {
     state["currentTurn"].as_u64()
 }
 
-/// How many logins of a player others see.
+/// Returns the number of a player's logins in Redis.
 fn logins(redis: &Redis, player: &str) -> usize {
     let keys = redis.keys(&format!("arcadia:session:{player}*"));
     let fields = |key: &String| redis.ask::<Fields>(redis::cmd("HGETALL").arg(key));
