@@ -1,9 +1,9 @@
-//! What `Cargo.toml` names, the code names, too.
+//! Checks that every dependency in a `Cargo.toml` is used by the code.
 
 use std::fs;
 use std::path::Path;
 
-/// Crates of this workspace, with the folders of their code. The simulation compiles `raft/src` once more.
+/// The workspace's crates, with their source directories. The simulation also compiles `raft/src`.
 const CRATES: [(&str, &[&str]); 6] = [
     (".", &["src", "tests"]),
     ("chaos", &["chaos/src"]),
@@ -13,7 +13,7 @@ const CRATES: [(&str, &[&str]); 6] = [
     ("storage", &["storage/src", "storage/tests"]),
 ];
 
-/// What stands behind a line with this word is there for its features alone, until the next empty line.
+/// Dependencies between a line that starts with this text and the next blank line are listed only for their features.
 const FOR_FEATURES: &str = "# Not used by our code.";
 
 fn read_all(folder: &Path, text: &mut String) {
@@ -22,12 +22,12 @@ fn read_all(folder: &Path, text: &mut String) {
         if path.is_dir() {
             read_all(&path, text);
         } else if path.extension().is_some_and(|it| it == "rs") {
-            text.push_str(&fs::read_to_string(&path).expect("a source is text"));
+            text.push_str(&fs::read_to_string(&path).expect("a source file is valid UTF-8"));
         }
     }
 }
 
-/// The crates that a manifest depends on for what they do.
+/// Returns a manifest's dependencies, except those listed only for their features.
 fn dependencies(manifest: &str) -> Vec<&str> {
     let (mut found, mut depends, mut is_explained) = (Vec::new(), false, false);
     for line in manifest.lines() {
@@ -51,9 +51,9 @@ fn each_dependency_is_named_by_code_or_explained() {
     for (of, folders) in CRATES {
         let mut code = String::new();
         folders.iter().for_each(|folder| read_all(&root.join(folder), &mut code));
-        let manifest = fs::read_to_string(root.join(of).join("Cargo.toml")).expect("it has one");
+        let manifest = fs::read_to_string(root.join(of).join("Cargo.toml")).expect("the crate has a manifest");
         let named = dependencies(&manifest);
-        assert!(!named.is_empty(), "{of}/Cargo.toml is read as it is written");
+        assert!(!named.is_empty(), "no dependencies found in {of}/Cargo.toml");
         for name in named {
             let word = name.replace('-', "_");
             let ways = [format!("{word}::"), format!("use {word}"), format!("{word}!")];
@@ -62,5 +62,5 @@ fn each_dependency_is_named_by_code_or_explained() {
             }
         }
     }
-    assert!(unused.is_empty(), "no code names these:\n  {}", unused.join("\n  "));
+    assert!(unused.is_empty(), "unused dependencies:\n  {}", unused.join("\n  "));
 }

@@ -1,24 +1,24 @@
-//! What the pages point at is there: their links, the headings behind a `#`, and the files that they name.
+//! Checks that the Markdown pages' links, heading anchors and file references all resolve.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
-/// Folders without pages of ours.
+/// Directories that contain none of the project's pages.
 const NOT_OURS: [&str; 4] = ["node_modules", "target", ".git", ".venv"];
-/// What stands at the end of a file that a page may name.
+/// Extensions that mark a code span as a file reference.
 const FILES: [&str; 8] = [".rs", ".md", ".sh", ".mjs", ".toml", ".yml", ".cfg", ".c"];
-/// Files of a reader's own, and such as a run makes, begin so.
+/// Prefixes of paths that belong to the user or are generated, and so need not exist.
 const NOT_HERE: [&str; 3] = ["packs/", "target/", "../"];
 
-/// A page without its blocks of code.
+/// A Markdown page without its code blocks.
 struct Page {
     path: PathBuf,
     text: String,
 }
 
 impl Page {
-    /// What links to its headings end with, as the usual sites make it.
+    /// Returns the page's anchors, generated from its headings in the way that common Markdown hosts do.
     fn headings(&self) -> Vec<String> {
         let mut seen = BTreeMap::new();
         let headings = self.text.lines().filter_map(|line| {
@@ -40,19 +40,19 @@ impl Page {
 }
 
 fn pages(folder: &Path, found: &mut Vec<Page>) {
-    for entry in fs::read_dir(folder).expect("the folder can be listed").flatten() {
+    for entry in fs::read_dir(folder).expect("list the directory").flatten() {
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
         if path.is_dir() && !NOT_OURS.contains(&&*name) {
             pages(&path, found);
         } else if name.ends_with(".md") {
-            let text = fs::read_to_string(&path).expect("a page is text");
+            let text = fs::read_to_string(&path).expect("a page is valid UTF-8");
             let parts = text.split("\n```").step_by(2).map(|part| format!("{part}\n"));
             found.push(Page { text: parts.collect(), path });
         }
     }
 }
 
-/// A path without `..` in it, and whether something is there.
+/// Resolves a link against a directory. Returns the normalised path if it exists.
 fn at(folder: &Path, link: &str) -> Option<PathBuf> {
     let mut path = PathBuf::new();
     for part in folder.join(link).components() {
@@ -69,12 +69,12 @@ fn what_a_page_points_at_is_there() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut all = Vec::new();
     pages(root, &mut all);
-    assert!(all.len() > 20, "the pages are where this test looks for them");
+    assert!(all.len() > 20, "too few pages found: have they moved?");
     let headings: BTreeMap<_, _> =
         all.iter().map(|page| (page.path.clone(), page.headings())).collect();
     let mut wrong = Vec::new();
     for page in &all {
-        let folder = page.path.parent().expect("a page lies in a folder");
+        let folder = page.path.parent().expect("a page has a parent directory");
         let links = page.text.split("](").skip(1).filter_map(|rest| rest.split([')', ' ']).next());
         for link in links.filter(|link| !link.contains(':')) {
             let (file, heading) = link.split_once('#').unwrap_or((link, ""));
@@ -97,5 +97,5 @@ fn what_a_page_points_at_is_there() {
             }
         }
     }
-    assert!(wrong.is_empty(), "these are not there:\n  {}", wrong.join("\n  "));
+    assert!(wrong.is_empty(), "broken references:\n  {}", wrong.join("\n  "));
 }

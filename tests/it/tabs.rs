@@ -1,47 +1,47 @@
-//! Tabs with one session id, as a duplicated one has that of the first: the player is here for as long as any of them
-//! is open, wherever they are connected, and the newest that is open is told (contract 3.8).
+//! Browser tabs that share a session id, as a duplicated tab does. The player stays connected while any tab is open, on
+//! any node, and events go to the newest open tab (contract 3.8).
 
 use crate::harness::cluster::Trio;
 use crate::harness::process::Options;
 use crate::harness::{Client, Dial, Duel, Fighter, Server, eventually};
 
-/// Before that, a session has only its newest socket in the log.
+/// Waits until the feature level is raised. Before that, the Raft log only tracks a session's newest socket.
 async fn is_upgraded(trio: &Trio) {
-    let is_said = async || trio.nodes.iter().any(|node| node.says("the behaviour level is raised"));
-    eventually("raised level", is_said, |is_said| *is_said).await;
+    let is_said = async || trio.nodes.iter().any(|node| node.says("raised the feature level"));
+    eventually("the feature level to be raised", is_said, |is_said| *is_said).await;
 }
 
-/// Whoever is taken for absent loses at once.
+/// No grace period: a player that is considered disconnected loses immediately.
 const NO_GRACE: (&str, &str) = ("DISCONNECT_GRACE_PERIOD_TTL", "0");
 
-/// One more tab of this player, with the same session id.
+/// Opens another tab for this player, with the same session id.
 async fn duplicate(of: &Fighter, server: &Server) -> Client {
     let tab = Dial::player(server, &of.id).session(&of.session).open().await;
     tab.settle().await;
     tab
 }
 
-/// Waits until the log has this player's session at that socket.
+/// Waits until this tab is the session's current socket.
 async fn is_current(tab: &Client, id: &str) {
-    // Whoever is current and in a battle has just been told how it stands.
+    // A socket that becomes current during a battle receives the battle's state.
     let told = || async { tab.events("battleReconnect").len() };
-    eventually(&format!("news of the battle for {id}"), told, |told| *told > 0).await;
+    eventually(&format!("battleReconnect for {id}"), told, |told| *told > 0).await;
 }
 
-/// Nobody was told of an absence, and nothing has ended.
+/// Asserts that the opponent saw no disconnect and that the room is still open.
 fn noticed_nothing(opponent: &Fighter) {
     for event in ["opponentDisconnected", "roomClosed"] {
         assert!(opponent.client.events(event).is_empty(), "{}", opponent.client.transcript());
     }
 }
 
-/// Of three tabs of a queued player one closes, then another one in the battle.
+/// Opens three tabs for a queued player, closes one, and closes another during the battle.
 async fn closes_in_order(server: &Server, [first, second]: [usize; 2]) {
     let mut a = Fighter::new(server, 0).await;
     a.join().await;
     let (two, three) = (duplicate(&a, server).await, duplicate(&a, server).await);
     let mut tabs = [Some(std::mem::replace(&mut a.client, three)), Some(two), None];
-    // The newest stands in the fighter, who is told; the third place is its.
+    // The newest tab (index 2) is the fighter's client, which receives the events.
     if first == 2 {
         let next = tabs[1].take().expect("the second tab");
         std::mem::replace(&mut a.client, next).leave().await;
@@ -51,7 +51,7 @@ async fn closes_in_order(server: &Server, [first, second]: [usize; 2]) {
     let b = Fighter::new(server, 1).await;
     b.join().await;
     let room = b.matched().await;
-    assert_eq!(a.matched().await, room, "the newest open tab is told of the match");
+    assert_eq!(a.matched().await, room, "the newest open tab receives the match");
     let mut duel = Duel { a, b, room };
     duel.ready().await;
     let asked = duel.attack_once(-1).await;
@@ -107,7 +107,7 @@ async fn a_newer_tab_that_is_silently_dead_gives_the_battle_back_once_that_is_no
     dead.go_silent();
     let asked = duel.b.wait_until_asked(-1).await;
     is_current(&duel.a.client, &duel.a.id).await;
-    assert!(dead.is_closed(), "its heartbeat was missed");
+    assert!(dead.is_closed(), "it missed its heartbeat");
     duel.a.client.resume().await;
     duel.attack_once(asked).await;
     noticed_nothing(&duel.b);
@@ -122,10 +122,10 @@ async fn a_socket_that_was_dead_before_the_player_came_back_does_not_keep_him_he
     duplicate(&a, &server).await.leave().await;
     let end = b.message("BATTLE_END").await;
     assert_eq!(end.data["reason"], "surrender");
-    assert!(a.client.is_closed(), "with the heartbeat that it missed");
+    assert!(a.client.is_closed(), "it missed its heartbeat");
 }
 
-/// A way in which a node goes.
+/// How a node is lost.
 #[derive(Clone, Copy, PartialEq)]
 enum Loss {
     Killed,
@@ -133,7 +133,8 @@ enum Loss {
     CutOff,
 }
 
-/// The newer tabs of two players, one queued and one in a battle, are at another node than the older ones, and it goes.
+/// Two players, one queued and one in a battle, have newer tabs on a different node than their older ones. That node is
+/// then lost.
 async fn loses_the_newer_tabs_node(loss: Loss) {
     let quick = |_, options: Options| options.env(NO_GRACE.0, NO_GRACE.1);
     let (mut trio, links) = Trio::start_apart(quick).await;
@@ -194,7 +195,7 @@ async fn a_newer_tab_at_another_node_closes_and_the_older_one_plays_on() {
     duel.a.client.resume().await;
     duel.attack_once(asked).await;
     noticed_nothing(&duel.b);
-    // The other way round: the older one goes, and comes back as the newest.
+    // The reverse case: the older tab closes while a newer one is open.
     let newer = duplicate(&duel.a, &trio.nodes[2]).await;
     std::mem::replace(&mut duel.a.client, newer).leave().await;
     let asked = duel.a.client.resume().await["sequenceId"].as_i64().expect("a number");

@@ -1,6 +1,6 @@
-//! Tokens from outside: at the door, at its routes, and when they are taken away (rows 2, 3, 4, 6).
+//! Tokens from a client's point of view: at the handshake, on the auth routes, and after revocation (rows 2, 3, 4, 6).
 
-#![expect(clippy::unwrap_used, reason = "in a test a failure may as well panic here")]
+#![expect(clippy::unwrap_used, reason = "a panic is the right way for a test to fail")]
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ use crate::harness::process::Options;
 use crate::harness::{Client, DEADLINE, Dial, Http, Server, eventually, guest, jwt};
 use crate::kept::{Kept, wherever_players_are_kept};
 
-/// A guest of a server that wants tokens of guests too.
+/// A guest and its tokens, on a server that requires tokens for guests.
 pub(crate) struct Holder {
     pub(crate) id: String,
     pub(crate) access: String,
@@ -19,7 +19,7 @@ pub(crate) struct Holder {
 impl Holder {
     pub(crate) async fn of(server: &Server) -> Self {
         let made = Http::post(server, "/api/v1/auth/create-guest").send().await.json();
-        let text = |value: &Value| value.as_str().expect("a text").to_owned();
+        let text = |value: &Value| value.as_str().expect("a string").to_owned();
         let (data, auth) = (&made["data"], &made["data"]["auth"]);
         Self {
             id: text(&data["playerId"]),
@@ -37,12 +37,12 @@ pub(crate) fn wanting_tokens(options: Options) -> Options {
     options.env("GUEST_AUTH", "token").env("JWT_SECRET", jwt::SECRET)
 }
 
-/// A request by this token.
+/// Builds a request with this bearer token.
 pub(crate) fn by(token: &str, server: &Server, method: Method, path: &str) -> Http {
     Http::new(server, method, path).header("authorization", &format!("Bearer {token}"))
 }
 
-/// The status of a question whether a token counts.
+/// Returns the HTTP status of verifying a token.
 pub(crate) async fn verify(token: &str, server: &Server) -> u16 {
     by(token, server, Method::GET, "/api/v1/auth/verify").send().await.status.as_u16()
 }
@@ -53,7 +53,7 @@ pub(crate) async fn refresh(token: &str, server: &Server) -> (u16, Value) {
     (answer.status.as_u16(), answer.json()["data"].clone())
 }
 
-/// The text with which a handshake is refused.
+/// Returns the error message with which a handshake is rejected.
 pub(crate) async fn refusal(dial: Dial) -> String {
     match dial.try_open().await {
         Ok(_) => panic!("the handshake was accepted"),
@@ -61,13 +61,13 @@ pub(crate) async fn refusal(dial: Dial) -> String {
     }
 }
 
-/// Waits until the server has told this client to leave: it will not come back by itself.
+/// Waits until the server disconnects this client explicitly, after which it does not reconnect automatically.
 pub(crate) async fn is_dismissed(client: &Client) {
     let why = client.closed_within(DEADLINE).await;
     assert!(why.contains("said goodbye"), "{why}");
 }
 
-/// Waits until this client has lost its connection: it will look for another node.
+/// Waits until this client loses its connection, after which it would reconnect to another node.
 pub(crate) async fn is_cut(client: &Client) {
     let why = client.closed_within(DEADLINE).await;
     assert!(!why.contains("said goodbye"), "{why}");
@@ -95,7 +95,7 @@ async fn a_handshake_needs_a_token_that_counts_and_is_the_players(kept: Kept) {
     }
     assert_eq!(refusal(dial().token(&bob.access)).await, "PLAYER_ID_TOKEN_MISMATCH");
     ann.dial(&server).open().await.settle().await;
-    // The query is for those who can't send it otherwise; what the payload says comes first.
+    // The query parameter is a fallback. A token in the auth payload takes precedence.
     let query = format!("playerId={}&token={}&", ann.id, ann.access);
     Dial::query(&server, &query).open().await.settle().await;
     assert_eq!(refusal(Dial::query(&server, &query).token("x")).await, "INVALID_TOKEN");
@@ -118,7 +118,7 @@ async fn tokens_of_the_existing_server_are_good_until_they_are_given_up(kept: Ke
     assert_eq!(refusal(Dial::player(&server, &ann.id).token(&old)).await, "TOKEN_BLACKLISTED");
     assert_eq!(verify(&old, &server).await, 401);
     other.settle().await;
-    assert_eq!(verify(&ann.access, &server).await, 200, "another login is not touched");
+    assert_eq!(verify(&ann.access, &server).await, 200, "another login is unaffected");
 }
 
 async fn a_lone_server_keeps_its_secret_and_its_revocations_over_kill_9(kept: Kept) {
@@ -129,7 +129,7 @@ async fn a_lone_server_keeps_its_secret_and_its_revocations_over_kill_9(kept: Ke
     server.kill9();
     server.restart().await;
     let known = || verify(&ann.access, &server);
-    eventually("a good token", known, |status| *status == 200).await;
+    eventually("a valid token to be accepted", known, |status| *status == 200).await;
     assert_eq!(verify(&bob.access, &server).await, 401);
     assert_eq!(refusal(bob.dial(&server)).await, "TOKEN_BLACKLISTED");
     assert_eq!(refresh(&bob.refresh, &server).await.0, 401);
@@ -184,7 +184,7 @@ async fn a_key_is_of_the_first_request_that_came_with_it(kept: Kept) {
     assert_eq!(ask("one", Method::PUT, name, renaming.clone()).await.status, 200);
     assert_eq!(ask("one", Method::POST, "/api/v1/auth/refresh", again).await.status, 422);
     assert_eq!(ask("one", Method::POST, out, json!({})).await.status, 422);
-    assert_eq!(verify(&ann.access, &server).await, 200, "nobody was logged out");
+    assert_eq!(verify(&ann.access, &server).await, 200, "the logout had no effect");
 
     let path = format!("/api/v1/sessions/{}", ann.id);
     assert_eq!(ask("two", Method::DELETE, &path, json!({})).await.status, 404);
@@ -213,7 +213,7 @@ async fn one_request_too_many_is_told_when_to_come_back() {
         "retryAfter": left,
     });
     assert_eq!(body, expected);
-    // The other router counts for itself, and so does each client of a trusted proxy.
+    // The email routes have a separate limit, and so does each client behind a trusted proxy.
     assert_ne!(ask("/api/v1/email/nothing").await.status, 429);
     assert_eq!(ask("/api/v1/email/nothing").await.status, 429);
     assert_eq!(Http::get(&server, "/health").send().await.status, 200);
@@ -224,5 +224,5 @@ async fn one_request_too_many_is_told_when_to_come_back() {
     assert_eq!(behind("198.51.100.7").await.status, 200);
     assert_eq!(behind("198.51.100.7, 127.0.0.9").await.status, 200);
     assert_eq!(behind("198.51.100.7:4711").await.status, 200);
-    assert_eq!(behind("198.51.100.7:4712").await.status, 429, "a port makes no other client");
+    assert_eq!(behind("198.51.100.7:4712").await.status, 429, "the port does not distinguish clients");
 }

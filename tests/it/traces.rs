@@ -1,4 +1,5 @@
-//! Traces: one picture of a player's event, from his socket over the log to the other player's, whatever nodes they are at.
+//! Distributed tracing: one trace follows a player's event from their socket through the Raft log to the opponent's
+//! socket, across nodes.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -11,15 +12,15 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::harness::cluster::Trio;
 use crate::harness::{Duel, Fighter, Server, eventually};
 
-/// What a collector was sent.
+/// A mock OTLP collector and the spans that it has received.
 #[derive(Clone, Default)]
 struct Collected(Arc<Mutex<Vec<Value>>>);
 
 impl Collected {
-    /// A collector that takes everything, and where it is.
+    /// Starts a collector that accepts everything. Also returns its URL.
     async fn start() -> (Self, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-        let address = format!("http://{}", listener.local_addr().expect("it listens"));
+        let address = format!("http://{}", listener.local_addr().expect("the listener has an address"));
         let this = Self::default();
         let collected = this.clone();
         tokio::spawn(async move {
@@ -53,7 +54,8 @@ impl Collected {
         }
     }
 
-    /// The spans of the trace that begins with this event, and has a span of this name from so many nodes.
+    /// Waits for the trace that starts with this event and has at least the given number of `told` spans, and returns
+    /// its spans.
     async fn trace(&self, event: &str, told_by: usize) -> Vec<Value> {
         let find = async || {
             let spans = self.0.lock().clone();
@@ -65,7 +67,7 @@ impl Collected {
             let mut traces = traces.collect::<Vec<_>>().into_iter();
             traces.find(|spans| named(spans, "told").count() >= told_by)
         };
-        eventually("a whole trace", find, Option::is_some).await.expect("it was found")
+        eventually("a complete trace", find, Option::is_some).await.expect("the trace was found")
     }
 }
 
@@ -74,9 +76,9 @@ fn named<'a>(spans: &'a [Value], name: &'a str) -> impl Iterator<Item = &'a Valu
 }
 
 fn node(span: &Value) -> String {
-    let attributes = span["attributes"].as_array().expect("it has some");
-    let node = attributes.iter().find(|it| it["key"] == "node.id").expect("it names its node");
-    node["value"]["stringValue"].as_str().expect("a text").to_owned()
+    let attributes = span["attributes"].as_array().expect("the span has attributes");
+    let node = attributes.iter().find(|it| it["key"] == "node.id").expect("the span has a node id");
+    node["value"]["stringValue"].as_str().expect("a string").to_owned()
 }
 
 #[tokio::test]
@@ -96,12 +98,12 @@ async fn a_choice_is_one_trace_from_one_players_node_over_the_log_to_the_others(
     duel.a.attack().await;
     let spans = collected.trace("submitPlayerSelection", 2).await;
     let [begin] = named(&spans, "submitPlayerSelection").collect::<Vec<_>>()[..] else {
-        panic!("it begins once: {spans:#?}");
+        panic!("expected exactly one root span: {spans:#?}");
     };
     assert_eq!((&begin["parentSpanId"], node(begin)), (&json!(""), "1".to_owned()));
     let told: BTreeSet<_> = named(&spans, "told").map(node).collect();
     assert_eq!(told, ["1", "2"].map(str::to_owned).into());
-    // Each leads back to the beginning.
+    // Every span descends from the root span.
     for span in &spans {
         let mut at = span;
         while at["parentSpanId"] != "" {
