@@ -1,4 +1,4 @@
-//! What an operator sees and does: by command, and by the console's own requests.
+//! Tests for operator commands and the console API.
 
 use serde_json::{Value, json};
 
@@ -11,11 +11,11 @@ async fn asked(server: &Server, command: &[&str]) -> Value {
     serde_json::from_str(&said).unwrap_or_else(|error| panic!("{error}: {said}"))
 }
 
-/// A pass for the console, and where that is.
+/// Creates a console token. Returns the console's URL and the `Authorization` header value.
 async fn pass(server: &Server, more: &[&str]) -> (String, String) {
     let pass = asked(server, &[&["console", "--name", "Ann"], more].concat()).await;
-    let url = pass["url"].as_str().expect("it has an address");
-    let (console, token) = url.split_once("#token=").expect("it has a token");
+    let url = pass["url"].as_str().expect("the output has a URL");
+    let (console, token) = url.split_once("#token=").expect("the URL has a token");
     (console.to_owned(), format!("Bearer {token}"))
 }
 
@@ -40,7 +40,7 @@ async fn who_plays_who_waits_and_what_happened_is_asked_by_command() {
     assert_eq!((&rooms["total"], &rooms["rooms"][0]["roomId"]), (&json!(1), &json!(duel.room)));
     let room = asked(&server, &["room", "show", &duel.room]).await;
     assert_eq!(room["state"], "active");
-    assert_eq!(room["messages"][0]["sequenceId"], 0, "from the first message on");
+    assert_eq!(room["messages"][0]["sequenceId"], 0, "messages start at the first one");
     let shown = said(&operate(&server, &["room", "show", &duel.room]).await);
     assert!(shown.contains("BATTLE_START") || shown.contains("TURN_ACTION"), "{shown}");
 
@@ -64,7 +64,7 @@ async fn who_plays_who_waits_and_what_happened_is_asked_by_command() {
     let battles =
         eventually("the report", ended, |it| it["battles"][0]["reason"] == "surrender").await;
     assert_eq!(battles["battles"][0]["winner"], json!(duel.b.id));
-    let id = battles["battles"][0]["battleId"].as_str().expect("it has an id");
+    let id = battles["battles"][0]["battleId"].as_str().expect("the battle has an id");
     let shown = said(&operate(&server, &["battle", "show", id]).await);
     assert!(shown.contains("BATTLE_END"), "{shown}");
 }
@@ -142,7 +142,7 @@ async fn the_console_lets_in_who_has_a_pass_and_lets_act_who_has_one_for_that() 
     duel.b.client.event("roomClosed").await;
     server.tells("operator=Ann").await;
     let events = see(&server, &viewer, "history").await.json()["events"].clone();
-    let told = events.as_array().expect("a list").iter().any(|event| event["kind"] == "operator");
+    let told = events.as_array().expect("the events are a list").iter().any(|event| event["kind"] == "operator");
     assert!(told, "{events}");
     let guest = Http::get(&server, "/api/v1/cluster/sockets").header("authorization", &operator);
     guest.send().await.assert_error(401, "TOKEN_INVALID", None);
@@ -157,10 +157,10 @@ async fn any_node_is_drained_from_any_console_which_sees_it_go() {
     let node = format!("nodes/{}/drain", gone + 1);
     assert_eq!(act(&trio.nodes[asked], &operator, &node).await.status, 200);
     assert!(trio.nodes[gone].died().await.success());
-    // A pass is good at every node.
+    // A console token is valid on every node.
     let overview = async || see(&trio.nodes[leader], &operator, "overview").await.json();
     let is_gone = |view: &Value| view["nodes"][gone]["state"] == "gone";
-    let view = eventually("a node that is gone", overview, is_gone).await;
+    let view = eventually("node in the state gone", overview, is_gone).await;
     assert_eq!(view["nodes"][leader]["role"], "leader");
     act(&trio.nodes[asked], &operator, "nodes/9/drain").await.assert_error(
         404,
@@ -174,13 +174,13 @@ async fn the_console_may_have_a_port_of_its_own_and_none_beside_it() {
     let server = Server::with("CONSOLE_BIND", "127.0.0.1:0").start().await;
     let (console, operator) = pass(&server, &[]).await;
     let own = console.trim_start_matches("http://").trim_end_matches("/console/");
-    let own = own.parse().expect("an address");
+    let own = own.parse().expect("a valid socket address");
     let page = |path: &str| Http::to(own, hyper::Method::GET, path);
     assert_eq!(page("/console/").send().await.status, 200);
     assert_eq!(page("/web/theme.css").send().await.status, 200);
     let me = page("/console/api/v1/me").header("authorization", &operator).send().await;
     assert_eq!(me.json()["name"], "Ann");
-    assert_eq!(page("/api/v1/players").send().await.status, 404, "players have no business there");
+    assert_eq!(page("/api/v1/players").send().await.status, 404, "player routes are not served on the console port");
     assert_eq!(Http::get(&server, "/console/").send().await.status, 404);
 
     let off = Server::with("CONSOLE", "false").start().await;

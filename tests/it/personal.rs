@@ -1,4 +1,4 @@
-//! A player takes his data home, and deletes them: from then on nobody finds him, wherever players are kept.
+//! Tests for exporting and erasing a player's data, with each account store.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -17,14 +17,14 @@ async fn data(server: &Server, method: Method, player: &str) -> Answer {
     Http::new(server, method, &format!("/api/v1/players/{player}/data")).send().await
 }
 
-/// Waits until the battle of these two has its messages, and gives what the loser's data say of it.
+/// Waits until the battle's report has its messages, and returns the loser's exported data.
 async fn told(server: &Server, duel: &Duel) -> Value {
     let look = async || data(server, Method::GET, &duel.a.id).await.json();
     let is_whole = |data: &Value| {
         let messages = data["battles"][0]["messages"].as_array();
         messages.is_some_and(|it| it.len() > 3) && data["statistics"].is_object()
     };
-    eventually("a battle with its messages", look, is_whole).await
+    eventually("battle with messages", look, is_whole).await
 }
 
 async fn history(server: &Server, player: &str) -> Value {
@@ -44,7 +44,7 @@ async fn a_player_takes_his_data_home_and_deletes_them(kept: Kept) {
 
     let erased = data(&server, Method::DELETE, &ann).await;
     assert_eq!(erased.json()["data"]["battles"], 1, "{erased:?}");
-    // By such lines whoever restores a backup knows whom to erase again.
+    // After restoring a backup, operators use these log lines to know which players to erase again.
     server.tells(&format!("player {ann} was erased")).await;
     duel.a.client.closed_within(DEADLINE).await;
     data(&server, Method::GET, &ann).await.assert_error(404, "PLAYER_NOT_FOUND", None);
@@ -52,17 +52,17 @@ async fn a_player_takes_his_data_home_and_deletes_them(kept: Kept) {
     assert_eq!(refusal.as_deref(), Some("PLAYER_NOT_FOUND"));
     assert_eq!(history(&server, &ann).await, json!([]));
 
-    // The opponent keeps the battle, and learns nothing from it.
+    // The opponent keeps the battle, but it no longer identifies the erased player.
     let left = history(&server, &duel.b.id).await;
     assert_eq!(left[0]["is_winner"], true, "{left}");
-    let id = left[0]["id"].as_str().expect("it has an id");
+    let id = left[0]["id"].as_str().expect("the battle has an id");
     let report = Http::get(&server, &format!("/api/v1/battles/{id}")).send().await.json();
     assert_eq!(report["battle_messages"], json!([]));
-    let name = home["playerName"].as_str().expect("he had a name");
+    let name = home["playerName"].as_str().expect("the export has a name");
     let bobs = data(&server, Method::GET, &duel.b.id).await.json();
     for text in [left.to_string(), report.to_string(), bobs.to_string()] {
         assert!(!text.contains(&ann) && text.contains("已注销玩家"), "{text}");
-        // Guests who came in the same second have one name.
+        // Guests created in the same second have the same name.
         assert!(!text.contains(name) || bobs["playerName"] == home["playerName"], "{text}");
     }
     if let Kept::InPostgres(database) = &kept {
@@ -77,7 +77,7 @@ async fn a_player_takes_his_data_home_and_deletes_them(kept: Kept) {
         assert_eq!(
             refusal.as_deref(),
             Some("PLAYER_NOT_FOUND"),
-            "who stands for them is no player"
+            "the placeholder id is not a player"
         );
     }
 }
@@ -86,16 +86,16 @@ async fn an_operator_does_the_same_by_command(kept: Kept) {
     let server = kept.start().await;
     let duel = Duel::started(&server).await;
     let ann = duel.a.id.clone();
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("create a temporary directory");
     let file = folder.path().join("ann.json");
-    let path = file.to_str().expect("a plain path");
+    let path = file.to_str().expect("the path is valid UTF-8");
     let command = ["player", "export", &ann, "--output", path];
     said(&operate(&server, &command).await);
-    let text = std::fs::read_to_string(&file).expect("it was written");
-    let home: Value = serde_json::from_str(&text).expect("it is JSON");
+    let text = std::fs::read_to_string(&file).expect("the file was written");
+    let home: Value = serde_json::from_str(&text).expect("the file is JSON");
     assert_eq!(home["playerId"], json!(ann));
     let again = refused(&operate(&server, &command).await);
-    assert!(again.contains("exists"), "no file is written over: {again}");
+    assert!(again.contains("exists"), "an existing file is not overwritten: {again}");
 
     let asked = refused(&operate(&server, &["player", "erase", &ann]).await);
     assert!(asked.contains("would be erased for ever"), "{asked}");
@@ -118,9 +118,9 @@ async fn nobody_gets_or_deletes_the_data_of_a_guest_who_is_not_connected_from_th
         Http::new(&server, method.clone(), &path).header("x-forwarded-for", from).send().await
     };
     let _client = Dial::player(&server, &ann).from([127, 0, 0, 9].into()).open().await;
-    // A client is in a moment before the log has his session.
+    // A client is connected shortly before its session is committed.
     let look = async || asked(&Method::GET, "127.0.0.9").await.status;
-    eventually("his session to be known", look, |status| *status == 200).await;
+    eventually("committed session", look, |status| *status == 200).await;
     for method in [Method::GET, Method::DELETE] {
         let stranger = asked(&method, "192.0.2.1").await;
         stranger.assert_error(401, "NOT_CONNECTED_FROM_HERE", None);

@@ -1,8 +1,8 @@
-//! Power cuts under real nodes: of one, of two, of all at once. What a player was told is true stays true,
-//! and what a node has voted it does not forget.
+//! Simulated power cuts on real nodes: one, two or all at once. Acknowledged data must survive, and so must each node's
+//! Raft vote.
 //!
-//! Before each cut every node has written entries of 200 B, of 24 KiB and of 256 KiB, by its own count.
-//! `POWERCUT_CYCLES` asks for more cuts, `SEED` for a certain plan.
+//! Before each cut, every node's metrics must show that it has written entries of 200 B, 24 KiB and 256 KiB. Set
+//! `POWERCUT_CYCLES` for more cuts, and `SEED` to reproduce a run.
 
 mod load;
 mod queued;
@@ -40,7 +40,7 @@ async fn what_a_cluster_acknowledged_survives_power_cuts_of_one_two_or_all_nodes
     let mut trio = Trio::start_with(|_, options| on_mortal_disk(options, &pack)).await;
     let outcome = keep_cutting(&mut trio.nodes, some_of_three, restart_three).await;
     outcome.assert_nothing_lost();
-    assert!(outcome.new_votes > 0, "nobody had voted just before: {outcome:?}");
+    assert!(outcome.new_votes > 0, "no node had voted just before a cut: {outcome:?}");
 }
 
 #[tokio::test]
@@ -56,13 +56,13 @@ async fn disks_that_only_say_that_they_sync_are_noticed() {
     cut_power(&mut trio.nodes, &[0, 1, 2], async {}).await;
     let told = load.stop(&trio.nodes).await;
     assert!(!told.guests.is_empty() && !told.queued.is_empty());
-    // They have forgotten that there was a cluster, and form a new one.
+    // The nodes have lost all state and form a new cluster.
     trio.restart_dead().await;
     votes.check(&trio.nodes, &[0, 1, 2]);
-    assert_eq!(votes.wrong.len(), 3, "of each node's vote: {:?}", votes.wrong);
-    assert_eq!(missing(&trio.nodes, &told.guests).await.len(), told.guests.len(), "of all");
+    assert_eq!(votes.wrong.len(), 3, "every node lost its vote: {:?}", votes.wrong);
+    assert_eq!(missing(&trio.nodes, &told.guests).await.len(), told.guests.len(), "all guests are lost");
     let lost = not_queued(&trio.nodes, &told.queued).await;
-    assert_eq!(lost.len(), told.queued.len(), "of all who queued");
+    assert_eq!(lost.len(), told.queued.len(), "all tickets are lost");
 }
 
 #[tokio::test]
@@ -85,26 +85,26 @@ async fn a_choice_stands_after_a_power_cut_of_all_nodes() {
     assert_eq!(duel.a.message_after(last, "TURN_END").await.sequence, turn.sequence);
 }
 
-/// On a disk that forgets, and can be made slow.
+/// Configures a disk that loses unsynced writes and can be slowed down.
 fn on_mortal_disk(options: Options, pack: &LongPack) -> Options {
-    let packs = pack.folder().to_str().expect("a temporary folder has a plain name");
+    let packs = pack.folder().to_str().expect("the temporary path is valid UTF-8");
     let options = options.on_mortal_disk().on_faulty_disk();
-    // Who queued through a node that died keeps the place for so long; all guests are looked for meanwhile.
+    // A long grace period keeps the tickets of a dead node's players while all guests are being checked.
     let options = options.env("DISCONNECT_GRACE_PERIOD_TTL", "600");
     options.env("PACKS_DIR", packs).env("LOG_FORMAT", "json")
 }
 
 #[derive(Debug, Default)]
 struct Outcome {
-    /// Nodes that had just said a new vote when the power of some was cut.
+    /// Number of nodes that had just reported a new vote when the power was cut.
     new_votes: usize,
     guests: usize,
     queued: usize,
     undone: usize,
-    /// Entries that were there before each cut, on all nodes together.
+    /// Number of entries written before the cuts, summed over all nodes.
     entries: Sizes,
     votes: usize,
-    /// Terms that several led one after the other.
+    /// Number of terms that had several successive leaders.
     shared_terms: usize,
     lost: Vec<String>,
 }
@@ -113,11 +113,11 @@ impl Outcome {
     fn assert_nothing_lost(&self) {
         assert_eq!(self.lost, Vec::<String>::new());
         let something = [self.undone, self.guests, self.queued, self.votes];
-        assert!(!something.contains(&0), "there was something to lose: {self:?}");
+        assert!(!something.contains(&0), "the test must have had data to lose: {self:?}");
     }
 }
 
-/// One, all, two by turns.
+/// Picks one, three and two random nodes in successive cycles.
 fn some_of_three(cycle: usize, rng: &mut StdRng) -> Vec<usize> {
     let mut nodes = vec![0, 1, 2];
     nodes.shuffle(rng);
@@ -134,7 +134,7 @@ async fn restart_three(nodes: &mut [Server]) {
     futures::future::join_all(dead.map(Server::restart)).await;
 }
 
-/// Loads the nodes, cuts the power of some in the middle of it, starts them again, and looks.
+/// Runs cycles of applying load, cutting the power of some nodes, restarting them and checking for lost data.
 async fn keep_cutting(
     nodes: &mut [Server],
     victims: impl Fn(usize, &mut StdRng) -> Vec<usize>,
@@ -155,7 +155,7 @@ async fn keep_cutting(
         if victims.len() == 1 || cycle.is_multiple_of(2) {
             outcome.undone += cut_power(nodes, &victims, async {}).await;
         } else {
-            // The leader first: the others go when they have just voted for a new one.
+            // Cut the leader first, and the others just after they have voted for a new one.
             let (leader, count) = (votes.leader(), victims.len());
             victims.retain(|victim| *victim != leader);
             victims.insert(0, leader);
@@ -184,13 +184,14 @@ async fn keep_cutting(
     outcome
 }
 
-/// Cuts the power of the first of these, waits, and cuts that of the others. Gives how much was undone.
+/// Cuts the power of the first victim, awaits `pause`, and cuts the power of the others. Returns the amount of unsynced
+/// work that was rolled back.
 async fn cut_power(
     nodes: &mut [Server],
     victims: &[usize],
     pause: impl Future<Output = ()>,
 ) -> usize {
-    let (first, others) = victims.split_first().expect("some node dies");
+    let (first, others) = victims.split_first().expect("there is at least one victim");
     nodes[*first].kill9();
     pause.await;
     others.iter().for_each(|victim| nodes[*victim].kill9());

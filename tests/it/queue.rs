@@ -1,4 +1,4 @@
-//! The queue: who is let in, who is paired with whom, and in which order (rows 9, 11, 12).
+//! Tests for the matchmaking queue: validation, pairing and ordering (rows 9, 11, 12).
 
 use serde_json::{Value, json};
 
@@ -8,7 +8,7 @@ use crate::harness::{
 };
 
 async fn queued(client: &Client) -> u64 {
-    client.ok("getServerState", &[]).await["matchmakingQueue"].as_u64().expect("a count")
+    client.ok("getServerState", &[]).await["matchmakingQueue"].as_u64().expect("the queue length is a number")
 }
 
 #[tokio::test]
@@ -20,7 +20,7 @@ async fn the_joiner_hears_queued_before_the_match() {
         let ack = records
             .iter()
             .position(|r| matches!(r, Record::Ack { id: 0, .. }))
-            .expect("the join was the first question");
+            .expect("the join was the first request");
         let found =
             records.iter().position(|r| matches!(r, Record::Event(e) if e.name == "matchSuccess"));
         assert!(ack < found.expect("both were matched"), "QUEUED comes first");
@@ -70,9 +70,9 @@ async fn two_sessions_of_one_player_are_never_paired_with_each_other() {
             json!({"status": "QUEUED"})
         );
     }
-    assert_eq!(queued(&one).await, 2, "both wait");
+    assert_eq!(queued(&one).await, 2, "both sessions are queued");
 
-    // Another player takes the older of the two; a fourth one takes the other.
+    // Another player is matched with the older session, and a third player with the other one.
     let other = Fighter::new(&server, 1).await;
     other.join().await;
     let room = other.matched().await;
@@ -105,7 +105,7 @@ async fn a_session_that_joins_again_goes_to_the_end_and_is_in_the_queue_once() {
     assert_eq!(
         two.event("matchSuccess").await.arg()["data"]["roomId"],
         json!(room),
-        "the second one is older now"
+        "the second session now has the older ticket"
     );
     one.settle().await;
     assert!(one.events("matchSuccess").is_empty());
@@ -116,7 +116,7 @@ async fn cancelling_is_idempotent_and_a_cancelled_session_is_not_paired() {
     let server = Server::start().await;
     let a = Fighter::new(&server, 0).await;
     let cancelled = json!({"status": "CANCELED"});
-    assert_eq!(a.client.ok("cancelMatchmaking", &[]).await, cancelled, "also when not queued");
+    assert_eq!(a.client.ok("cancelMatchmaking", &[]).await, cancelled, "succeeds when not queued");
     a.join().await;
     assert_eq!(queued(&a.client).await, 1);
     for _ in 0..2 {
@@ -134,9 +134,9 @@ async fn cancelling_is_idempotent_and_a_cancelled_session_is_not_paired() {
     assert_eq!(
         duel.a.client.ok("cancelMatchmaking", &[]).await,
         cancelled,
-        "too late, and no error"
+        "cancelling after a match is not an error"
     );
-    assert_eq!(duel.a.state().await["status"], "Unstarted", "the room is still there");
+    assert_eq!(duel.a.state().await["status"], "Unstarted", "the room still exists");
 }
 
 #[tokio::test]
@@ -197,7 +197,7 @@ async fn a_later_clients_wrapped_team_is_accepted() {
     assert_eq!(a.matched().await, b.matched().await);
 }
 
-/// The valid team with one thing changed, and what the refusal's details must contain.
+/// Returns variants of a valid team with one error each, and the text that the rejection's details must contain.
 fn broken(valid: &Value) -> Vec<(Value, &'static str)> {
     let with = |path: &str, value: Value| {
         let mut team = valid.clone();
@@ -210,7 +210,7 @@ fn broken(valid: &Value) -> Vec<(Value, &'static str)> {
             .and_then(Value::as_object_mut)
             .expect("an object")
             .remove(key)
-            .expect("it is there");
+            .expect("the key exists");
         team
     };
     let pet = valid["team"][0].clone();
@@ -277,7 +277,7 @@ async fn a_team_for_another_player_or_of_unknown_things_is_refused() {
         match team.pointer_mut(path) {
             Some(place) => *place = value,
             None => {
-                team["team"][0][path.rsplit('/').next().expect("a path has a last part")] = value;
+                team["team"][0][path.rsplit('/').next().expect("the path has a last segment")] = value;
             }
         }
         assert_eq!(

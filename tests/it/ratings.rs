@@ -1,4 +1,4 @@
-//! Ratings, blocks, and what players are told while they wait: by real battles, wherever players are kept.
+//! Tests for ratings, blocks and matchmaking explanations, using real battles and each account store.
 
 use hyper::Method;
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use crate::harness::{Answer, Duel, Fighter, Http, Server, eventually};
 use crate::kept::{Kept, wherever_players_are_kept};
 use crate::reports::surrender;
 
-/// By which clients play that know no rule sets.
+/// The rule set of clients that do not select one.
 pub(crate) const CASUAL: &str = "casual_standard_ruleset";
 
 wherever_players_are_kept! {
@@ -15,7 +15,7 @@ wherever_players_are_kept! {
     two_of_whom_one_has_blocked_the_other_wait_until_he_takes_it_back
 }
 
-/// What a route below `/api/v1/elo` has for `data`.
+/// Returns the `data` of a GET request under `/api/v1/elo`.
 pub(crate) async fn elo(server: &Server, path: &str) -> Value {
     let answer = Http::get(server, &format!("/api/v1/elo/{path}")).send().await;
     assert_eq!(answer.status, 200, "{path}: {answer:?}");
@@ -55,7 +55,7 @@ async fn blocks(server: &Server, method: Method, by: &Fighter, whom: &Fighter) -
     Http::new(server, method, &path).send().await
 }
 
-/// Why a player has no opponent yet.
+/// Returns the reason why a player has no opponent yet.
 async fn reason(server: &Server, fighter: &Fighter) -> Value {
     let path = format!("/api/v1/matchmaking/explain?playerId={}", fighter.id);
     let answer = Http::get(server, &path).send().await;
@@ -76,5 +76,5 @@ async fn two_of_whom_one_has_blocked_the_other_wait_until_he_takes_it_back(kept:
     assert_eq!(blocks(&server, Method::DELETE, &a, &b).await.status, 200);
     assert_eq!(a.matched().await, b.matched().await);
     let gone = async || reason(&server, &a).await;
-    eventually("no place in the queue", gone, Value::is_null).await;
+    eventually("removal of the ticket", gone, Value::is_null).await;
 }

@@ -1,5 +1,5 @@
-//! Coming back to a battle that runs (contract 3.10): what the returning player is told and in which
-//! order, what the opponent is told, and that nothing is lost or said twice.
+//! Tests for reconnecting to a running battle (contract 3.10): the events that the player receives and their order, the
+//! opponent's notifications, and that no message is lost or duplicated.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,11 +11,11 @@ use crate::harness::process::Options;
 use crate::harness::socket::events;
 use crate::harness::{Client, Dial, Duel, Fighter, Server, eventually};
 
-/// More returns than any battle of these teams has messages.
+/// Upper bound on reconnects. It exceeds the number of messages in any battle between these teams.
 const RETURNS_MAX: usize = 2_000;
 
-/// What a client was told beside heartbeats and counts, by name; without the ends of skills that come once more to who
-/// has come back.
+/// Returns the names of the events that a client received, except heartbeats, counts and the skill ends that are resent
+/// after a reconnect.
 fn names(client: &Client) -> Vec<String> {
     let records = client.records();
     let told = events(&records).filter(|event| event.name != "ping" && event.name != "updateState");
@@ -23,27 +23,27 @@ fn names(client: &Client) -> Vec<String> {
     told.map(|event| event.name.clone()).collect()
 }
 
-/// Who was away and who came back, as the opponent heard it.
+/// Returns the names of the disconnect and reconnect notifications that the opponent received.
 fn absences(opponent: &Fighter) -> Vec<String> {
     names(&opponent.client).into_iter().filter(|name| name.starts_with("opponent")).collect()
 }
 
-/// Waits until the opponent has heard so many times that this player is away.
+/// Waits until the opponent has received `times` notifications that this player disconnected.
 async fn is_missed(absent: &str, opponent: &Fighter, times: usize) {
     let told = || async { opponent.client.events("opponentDisconnected") };
-    let told = eventually("news of the loss", told, |told| told.len() == times).await;
+    let told = eventually("disconnect notification", told, |told| told.len() == times).await;
     let news = told[times - 1].arg();
     assert_eq!(*news, json!({"disconnectedPlayerId": absent, "graceTimeRemaining": 60_000}));
 }
 
-/// Waits until the opponent has heard so many times that this player is back.
+/// Waits until the opponent has received `times` notifications that this player reconnected.
 async fn is_welcomed(returned: &str, opponent: &Fighter, times: usize) {
     let told = || async { opponent.client.events("opponentReconnected") };
-    let told = eventually("news of the return", told, |told| told.len() == times).await;
+    let told = eventually("reconnect notification", told, |told| told.len() == times).await;
     assert_eq!(*told[times - 1].arg(), json!({"reconnectedPlayerId": returned}));
 }
 
-/// What a returning client hears first; gives the state it goes on from.
+/// Checks the first events that a reconnected client receives, and returns the full state from them.
 async fn is_told_how_things_stand(client: &Client, room: &str) -> Value {
     client.event("reconnectTest").await;
     let head = ["timerSnapshot", "battleReconnect", "reconnectTest"];
@@ -83,12 +83,12 @@ async fn both_are_told_of_a_return_through_any_node_and_the_battle_goes_on_from_
         assert_eq!(state, a.state().await);
         assert_eq!(state["sequenceId"], json!(asked));
         duel = Duel { a, b, room };
-        // Each message from here on is checked to fit the state and the one before it.
+        // The client checks that each further message follows the previous one and applies to its state.
         asked = duel.attack_once(asked).await;
         duel.a.assert_in_step().await;
     }
     assert_eq!(absences(&duel.b), ["opponentDisconnected", "opponentReconnected"].repeat(3));
-    assert!(absences(&duel.a).is_empty(), "his opponent was there all the time");
+    assert!(absences(&duel.a).is_empty(), "the opponent never disconnected");
 }
 
 #[tokio::test]
@@ -123,9 +123,9 @@ async fn who_returns_while_his_opponent_is_away_hears_so_behind_the_state() {
     is_told_how_things_stand(&a, &room).await;
     let again = a.event("opponentDisconnected").await;
     let remaining = |told: &Value| told["graceTimeRemaining"].as_u64().expect("milliseconds");
-    assert!(remaining(again.arg()) <= remaining(told.arg()), "the grace runs on");
+    assert!(remaining(again.arg()) <= remaining(told.arg()), "the grace period keeps running");
     assert_eq!(again.arg()["disconnectedPlayerId"], json!(b.id));
-    assert_eq!(names(&a).len(), 4, "no more than that: {:?}", names(&a));
+    assert_eq!(names(&a).len(), 4, "no further events: {:?}", names(&a));
 }
 
 #[tokio::test]
@@ -151,17 +151,17 @@ async fn without_grace_nobody_is_told_of_absences() {
     assert!(absences(&b).is_empty(), "{:?}", absences(&b));
 }
 
-/// What a player knew of the battle after each message, over all his connections.
+/// A player's view of the battle after each message, across all their connections.
 #[derive(Default)]
 struct Known {
     states: BTreeMap<i64, Arc<Value>>,
 }
 
 impl Known {
-    /// States of the same message must be the same, whichever connection they came by.
+    /// Records a state, and asserts that it equals any state recorded for the same message on another connection.
     fn add(&mut self, sequence: i64, state: Arc<Value>) {
         let mut state = state;
-        // Only asked states have their number.
+        // Only full states contain a sequence id.
         Arc::make_mut(&mut state).as_object_mut().expect("a state").remove("sequenceId");
         if let Some(before) = self.states.get(&sequence) {
             assert_eq!(*before, state, "two connections differ after message {sequence}");
@@ -170,7 +170,7 @@ impl Known {
     }
 }
 
-/// A player whose connection is cut after each message he gets.
+/// A player who disconnects after every message.
 struct Restless {
     id: String,
     session: String,
@@ -179,14 +179,14 @@ struct Restless {
 }
 
 impl Restless {
-    /// Plays to the end, through one node after the other.
+    /// Plays to the end, reconnecting through each node in turn.
     async fn play(&mut self, nodes: &[Server]) {
         let mut last = -1;
         while self.returns < RETURNS_MAX {
             let node = &nodes[self.returns % nodes.len()];
             self.returns += 1;
             let client = Dial::player(node, &self.id).session(&self.session).open().await;
-            // Asked behind what a return brings.
+            // This ack arrives after the reconnect events.
             let asked = client.ask("getState", &[]).await;
             let Some(told) = client.events("battleReconnect").first().cloned() else {
                 assert!(
@@ -196,8 +196,8 @@ impl Restless {
                 return;
             };
             let base = &told.arg()["fullBattleState"];
-            let sequence = base["sequenceId"].as_i64().expect("it has begun");
-            assert!(sequence >= last, "the state of a return contains all that was told before");
+            let sequence = base["sequenceId"].as_i64().expect("the battle has started");
+            assert!(sequence >= last, "the state after a reconnect includes all earlier messages");
             self.known.add(sequence, Arc::new(base.clone()));
             if base["status"] == "Ended" {
                 client.event("roomClosed").await;
@@ -206,16 +206,16 @@ impl Restless {
             let choices = client.ok("getAvailableSelection", &[]).await;
             let choice = choices.as_array().and_then(|choices| choices.first());
             if let Some(choice) = choice.filter(|choice| choice["type"] != "surrender") {
-                // It may be too late by now.
+                // The choice may be too late by now.
                 client.ask("submitPlayerSelection", std::slice::from_ref(choice)).await;
             }
-            // The next one that is news, whether or not others follow it at once.
+            // Wait for the next new message, whether or not others follow it immediately.
             last = client
                 .wait("next message", |records| {
                     let numbers = events(records).filter(|event| event.name == "battleEvent");
                     let mut numbers =
                         numbers.filter_map(|event| event.arg()["sequenceId"].as_i64());
-                    // What is older came before the state.
+                    // Older messages were resent before the state.
                     let first = numbers.find(|number| *number > sequence);
                     assert!(
                         first.is_none_or(|first| first == sequence + 1),
@@ -228,7 +228,7 @@ impl Restless {
             self.known.add(last, state);
             client.cut();
         }
-        panic!("no end after {} returns", self.returns);
+        panic!("the battle did not end after {} reconnects", self.returns);
     }
 }
 
@@ -244,8 +244,8 @@ async fn a_player_who_is_cut_after_each_message_misses_nothing_and_hears_nothing
     };
     a.client.cut();
     let (end, ()) = tokio::join!(b.play(7, -1, false), restless.play(&trio.nodes));
-    assert!(restless.returns > 10, "{} returns", restless.returns);
-    // The opponent, who was never away, knows the same battle where both may see the same.
+    assert!(restless.returns > 10, "{} reconnects", restless.returns);
+    // The opponent, who never disconnected, must agree on the fields that both can see.
     let last = restless.known.states.last_key_value().expect("there was a battle");
     let theirs = b.client.state_after(*last.0).await;
     let fields = ["status", "currentPhase", "currentTurn"];
@@ -253,18 +253,18 @@ async fn a_player_who_is_cut_after_each_message_misses_nothing_and_hears_nothing
         assert_eq!(last.1[field], theirs[field], "{field} after message {}", last.0);
     }
     assert!(*last.0 <= end.sequence);
-    // Never away twice, never back twice.
+    // Disconnect and reconnect notifications must alternate.
     let told = absences(&b);
     let pairs = told.iter().zip(told.iter().skip(1));
     assert!(pairs.clone().all(|(one, next)| one != next), "{told:?}");
 }
 
-/// The request id at which a node dies.
+/// Request id that triggers the failpoint that kills a node.
 const DOOMED: &str = "doomed";
 
 #[tokio::test]
 async fn a_player_whose_node_died_between_pairing_and_telling_is_told_where_he_returns() {
-    // The node of the player who waits, whoever leads: it dies of the other one's join.
+    // Set the failpoint on the waiting player's node, whichever node leads. The other player's join kills it.
     let mut trio = Trio::start_with(|at, options: Options| match at {
         1 => options.env("FAILPOINTS", &format!("committed=return({DOOMED})")),
         _ => options,
@@ -275,11 +275,11 @@ async fn a_player_whose_node_died_between_pairing_and_telling_is_told_where_he_r
     let late = Fighter::new(&trio.nodes[0], 1).await;
     late.client.ok("joinMatchmaking", &[late.team.clone(), json!({"requestId": DOOMED})]).await;
     trio.nodes[1].died().await;
-    assert!(waiting.client.events("matchSuccess").is_empty(), "it died before that");
+    assert!(waiting.client.events("matchSuccess").is_empty(), "the node died before sending matchSuccess");
     let room = late.matched().await;
     waiting.reconnect(&trio.nodes[2]).await;
     assert_eq!(waiting.matched().await, room);
-    assert_eq!(names(&waiting.client)[0], "matchSuccess", "first of all");
+    assert_eq!(names(&waiting.client)[0], "matchSuccess", "matchSuccess comes first");
     let told = waiting.client.event("battleReconnect").await;
     assert_eq!(told.arg()["fullBattleState"]["status"], "Unstarted");
     let duel = Duel { a: waiting, b: late, room };

@@ -1,4 +1,5 @@
-//! A Redis beside the cluster: what others see in it, and that nobody notices when it is away.
+//! Tests for the Redis integration: what other services can read from it, and that players are unaffected when it is
+//! down.
 
 mod blacklist;
 mod connection;

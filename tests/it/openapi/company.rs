@@ -1,4 +1,4 @@
-//! Ratings, blocks and the wait for an opponent: each route once with success, and with what it refuses.
+//! Exercises the rating, block and matchmaking routes: each with a successful request and with its error responses.
 
 use serde_json::json;
 
@@ -37,7 +37,7 @@ impl Round<'_> {
         self.is(400, PUT, &format!("{all}/{}", ann.id), by(&ann.access)).await;
     }
 
-    /// Of a server where this player's battle has just ended.
+    /// Exercises the rating routes on a server where the given player's battle has just ended.
     pub(super) async fn of_ratings(&self, server: &Server, player: &str) {
         let is = async |status: u16, path: &str| {
             let path = format!("/api/v1/elo/{path}");

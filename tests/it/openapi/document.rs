@@ -1,4 +1,4 @@
-//! The document, held against answers.
+//! Validates HTTP responses against the OpenAPI document.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::docs::close;
 use crate::harness::{Answer, Http, Server};
 
-/// The document, and which of its answers were heard.
+/// The OpenAPI document, and the documented responses that have been observed.
 pub(super) struct Document {
     pub(super) all: Value,
     heard: Mutex<BTreeSet<(String, u16)>>,
@@ -25,7 +25,7 @@ impl Document {
         Self { all, heard: Mutex::default() }
     }
 
-    /// Methods and paths, as `GET /health`.
+    /// Returns all operations, in the form `GET /health`.
     pub(super) fn operations(&self) -> BTreeSet<String> {
         let paths = self.all["paths"].as_object().unwrap().iter();
         let named = paths.flat_map(|(path, item)| {
@@ -35,7 +35,7 @@ impl Document {
         named.collect()
     }
 
-    /// The described path that a request's path is one of; one without parameters comes first.
+    /// Returns the documented path that matches a request path, preferring the one with the fewest parameters.
     fn path(&self, path: &str) -> &str {
         let path = path.split('?').next().unwrap();
         let is_one = |described: &str| {
@@ -48,7 +48,7 @@ impl Document {
         found.min_by_key(|found| found.matches('{').count()).unwrap_or_else(|| panic!("{path}"))
     }
 
-    /// Asks, and holds the answer against what is said of it.
+    /// Sends a request and validates the response against the document.
     pub(super) async fn ask(
         &self,
         server: &Server,
@@ -77,10 +77,10 @@ impl Document {
         let what = format!("{method} {path} {status}");
         let operation = &self.all["paths"][path][method.as_str().to_lowercase()];
         let described = &operation["responses"][status.to_string()];
-        assert!(described.is_object(), "{what} is not described: {answer:?}");
+        assert!(described.is_object(), "{what} is not documented: {answer:?}");
         let kind = answer.header("content-type").split(';').next().unwrap();
         let content = &described["content"][kind];
-        assert!(content.is_object(), "{what} is not described as {kind}: {answer:?}");
+        assert!(content.is_object(), "{what} is not documented as {kind}: {answer:?}");
         for header in described["headers"].as_object().into_iter().flat_map(|all| all.keys()) {
             assert!(answer.headers.contains_key(header), "{what} has no {header}: {answer:?}");
         }
@@ -88,13 +88,13 @@ impl Document {
             let value = answer.json();
             let schema =
                 json!({"components": self.all["components"], "allOf": [content["schema"]]});
-            let validator = Validator::new(&schema).expect("a schema");
+            let validator = Validator::new(&schema).expect("the schema is valid");
             let errors: Vec<_> =
                 validator.iter_errors(&value).map(|error| error.to_string()).collect();
             assert!(errors.is_empty(), "{what}: {errors:#?}\n{value:#}");
             if let Some(code) = value["code"].as_str() {
                 let codes = described["description"].as_str().unwrap();
-                assert!(codes.contains(&format!("`{code}`")), "{what} does not tell of {code}");
+                assert!(codes.contains(&format!("`{code}`")), "{what} does not document the code {code}");
             }
         }
         self.heard.lock().insert((format!("{method} {path}"), status));
@@ -108,7 +108,7 @@ impl Document {
 
 pub(super) const JSON: &str = "application/json; charset=utf-8";
 
-/// What comes with a request.
+/// Optional parts of a request.
 #[derive(Default)]
 pub(super) struct Asked<'a> {
     pub(super) token: Option<&'a str>,

@@ -1,9 +1,9 @@
-//! What the nodes are busy with when the power goes: guests are made one by one, and players queue with
-//! large teams, alone, in pairs and in crowds, so that entries of all sizes are written.
+//! The workload that runs when the power is cut. Guests are created one by one, and players queue with large teams
+//! singly, in pairs and in crowds, so that entries of all sizes are written.
 //!
-//! What is asked for at one moment becomes one entry, as long as the entry before is on its way: slow
-//! disks make sure that it is. Two teams make an entry of 26 KiB, a crowd fills one of 256 KiB.
-//! The log's own count of its entries says whether they came about.
+//! Simultaneous requests are batched into one entry while the previous entry is in flight, which slow disks guarantee.
+//! Two teams make an entry of 26 KiB, and a crowd fills one of 256 KiB. The Raft log's entry size histogram confirms
+//! that they were written.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,24 +19,25 @@ use crate::harness::guests::Callers;
 use crate::harness::{Fighter, Http, Server, eventually};
 use crate::metrics::scrape;
 
-/// Callers of each node that make guests.
+/// Number of guest-creating tasks per node.
 const CALLERS: usize = 6;
-/// Players who queue at one moment: an entry holds the teams of 19, and some are on their way when it gathers.
+/// Number of players who queue at once. An entry holds 19 teams, and some requests are still in transit when it is
+/// batched.
 const CROWD: usize = 34;
-/// Rows of players of each node who queue just before the power goes, one by one in each row.
+/// Number of groups per node that queue just before the power cut. The players of a group queue one by one.
 const ROWS: usize = 4;
-/// Players of a row.
+/// Number of players in such a group.
 const LATE: usize = 4;
-/// How long each sync takes: a busy machine has to take in most of a crowd meanwhile.
+/// Duration of each fsync. It gives a busy host time to receive most of a crowd's requests.
 const SLOW_MS: u32 = 60;
 
-/// Entries by their size: of 200 B, of 24 KiB, of 256 KiB.
+/// Entry counts by size class: 200 B, 24 KiB and 256 KiB.
 pub(super) type Sizes = [u64; 3];
-/// Which sizes those are: more than the first, the second at most.
+/// Bounds of the size classes in bytes: exclusive lower, inclusive upper.
 const CLASSES: [(f64, f64); 3] =
     [(0.0, 256.0), (24.0 * 1024.0, 32.0 * 1024.0), (240.0 * 1024.0, 256.0 * 1024.0)];
 
-/// How many entries of each size a node has made durable.
+/// Returns the number of entries of each size class that a node has persisted.
 async fn sizes(node: &Server) -> Sizes {
     let page = scrape(node).await;
     let upto = |bound: f64| {
@@ -48,14 +49,14 @@ async fn sizes(node: &Server) -> Sizes {
     CLASSES.map(|(above, most)| upto(most) - upto(above))
 }
 
-/// What was acknowledged.
+/// The operations that were acknowledged.
 pub(super) struct Told {
     pub(super) guests: Vec<String>,
-    /// Players who were told that they are in the queue, still connected where their node lives.
+    /// Players whose `joinMatchmaking` was acked. They are still connected if their node is alive.
     pub(super) queued: Vec<Fighter>,
 }
 
-/// A player who queues.
+/// A player who joins the queue.
 struct Joiner {
     fighter: Fighter,
     is_queued: bool,
@@ -68,7 +69,7 @@ impl Joiner {
         Self { fighter, is_queued: false }
     }
 
-    /// Queues, once more perhaps. False: the connection is gone.
+    /// Joins the queue, possibly again. Returns `false` if the connection is closed.
     async fn join(&mut self) -> bool {
         let team = std::slice::from_ref(&self.fighter.team);
         let ack = self.fighter.client.ask_or_end("joinMatchmaking", team).await;
@@ -82,23 +83,23 @@ async fn joiners(node: &Server, count: usize) -> Vec<Joiner> {
     join_all((0..count).map(|_| Joiner::new(node))).await
 }
 
-/// All that goes on.
+/// The running workload.
 pub(super) struct Load {
     callers: Callers,
     joining: JoinSet<Vec<Joiner>>,
-    /// Tells those who queue late that it is time.
+    /// Signals the late groups to start.
     late: watch::Sender<bool>,
     stop: Arc<AtomicBool>,
     before: Vec<Sizes>,
 }
 
 impl Load {
-    /// Begins; one of the nodes has the crowd.
+    /// Starts the workload. The crowd connects to the node with index `crowded`.
     pub(super) async fn on(nodes: &[Server], crowded: usize) -> Self {
         for node in nodes {
-            // One that has just come back may be without a leader for a moment.
+            // A node that has just restarted may briefly have no leader.
             let ask = || Http::post(node, "/api/v1/auth/create-guest").send();
-            eventually("a guest", ask, |answer| answer.status == 200).await;
+            eventually("new guest", ask, |answer| answer.status == 200).await;
         }
         let (late, stop) = (watch::Sender::new(false), Arc::<AtomicBool>::default());
         let mut joining = JoinSet::new();
@@ -115,7 +116,7 @@ impl Load {
         Self { callers: Callers::on(nodes, CALLERS), joining, late, stop, before }
     }
 
-    /// Waits until every node has written entries of every size, and lets the late players in.
+    /// Waits until every node has written entries of every size, then starts the late groups.
     pub(super) async fn until_all_sizes(&self, nodes: &[Server]) -> Sizes {
         let new = || async {
             let now = join_all(nodes.iter().map(sizes)).await;
@@ -128,7 +129,7 @@ impl Load {
         [0, 1, 2].map(|at| written.iter().map(|sizes| sizes[at]).sum())
     }
 
-    /// Ends it and gives what was acknowledged. The disks are as they should be again.
+    /// Stops the workload, restores normal disk speed and returns what was acknowledged.
     pub(super) async fn stop(self, nodes: &[Server]) -> Told {
         nodes.iter().for_each(|node| node.disk().becomes(Disk::Healthy));
         self.stop.store(true, Ordering::Relaxed);
@@ -140,7 +141,7 @@ impl Load {
     }
 }
 
-/// Each group queues at one moment, again and again.
+/// Repeatedly queues all players of each group at once.
 async fn join_together(mut groups: [Vec<Joiner>; 2], stop: Arc<AtomicBool>) -> Vec<Joiner> {
     let mut connected = true;
     while connected && !stop.load(Ordering::Relaxed) {
@@ -156,7 +157,7 @@ async fn join_one_by_one(
     mut late: watch::Receiver<bool>,
     stop: Arc<AtomicBool>,
 ) -> Vec<Joiner> {
-    // A sender that is gone is a test that has failed.
+    // The sender is only dropped if the test has already failed.
     let _ = late.wait_for(|late| *late).await;
     for joiner in &mut joiners {
         if stop.load(Ordering::Relaxed) || !joiner.join().await {

@@ -1,9 +1,9 @@
-//! Whether players who were told that they are in the queue still are: in a battle with their whole team,
-//! or with a ticket.
+//! Checks that players whose `joinMatchmaking` was acked either still have a ticket or are in a battle with their whole
+//! team.
 //!
-//! On a busy machine a cluster that has come back may lose its leader again, or count a node out and cut
-//! its sockets. So what is not answered is asked again, and what is missing is looked for again: nobody
-//! queues anew meanwhile. No connection is closed before all is asked: a ticket goes with its session.
+//! On a busy host, a restarted cluster may lose its leader again, or mark a node dead and disconnect its sockets.
+//! Unanswered requests and failed lookups are therefore retried, which is safe because no player queues again
+//! meanwhile. All connections stay open until the end, because a ticket is removed with its session.
 
 use std::time::Duration;
 
@@ -14,19 +14,19 @@ use super::teams::PETS;
 use crate::harness::team::secret_name;
 use crate::harness::{Client, DEADLINE, Dial, Fighter, Server};
 
-/// How long a player is looked for who seems not to be there.
+/// How long to keep looking for a player who appears to be missing.
 const PATIENCE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(60);
 
-/// What became of a player.
+/// Result of looking up a player.
 enum Found {
     Queued,
     Missing(String),
-    /// Nobody says whether there was a ticket to take away.
+    /// It could not be determined whether the player had a ticket.
     Unknown,
 }
 
-/// Who of these is missing.
+/// Returns a description of each of the given players who is missing.
 pub(super) async fn not_queued(nodes: &[Server], players: &[Fighter]) -> Vec<String> {
     let (mut missing, mut clients) = (Vec::new(), Vec::new());
     for (number, player) in players.iter().enumerate() {
@@ -54,13 +54,13 @@ async fn find(node: &Server, player: &Fighter, clients: &mut Vec<Client>) -> Fou
         match found {
             Some(Found::Missing(_)) if began.elapsed() < PATIENCE => {}
             Some(found) => return found,
-            None => assert!(began.elapsed() < DEADLINE, "nothing is answered about {}", player.id),
+            None => assert!(began.elapsed() < DEADLINE, "no response about {}", player.id),
         }
         tokio::time::sleep(PAUSE).await;
     }
 }
 
-/// Asks for the player; `None` if there is no answer.
+/// Looks up the player. Returns `None` if there is no usable response.
 async fn look(client: &Client, player: &Fighter) -> Option<Found> {
     let state = client.ask_or_end("getState", &[]).await?;
     match state["details"].as_str() {
@@ -76,7 +76,7 @@ fn has_whole_team(state: &Value, player: &Fighter) -> bool {
     (0..PETS).all(|slot| state.contains(&secret_name(slot, &player.id)))
 }
 
-/// Takes the player's ticket away: the queue is shorter than before if there was one.
+/// Cancels the player's ticket. If there was one, the queue gets shorter.
 async fn take_ticket(client: &Client) -> Option<Found> {
     let before = queue(client).await?;
     let cancelled = client.ask_or_end("cancelMatchmaking", &[]).await;
@@ -93,5 +93,5 @@ async fn take_ticket(client: &Client) -> Option<Found> {
 
 async fn queue(client: &Client) -> Option<u64> {
     let counts = client.ask_or_end("getServerState", &[]).await?;
-    Some(counts["data"]["matchmakingQueue"].as_u64().expect("the queue has a length"))
+    Some(counts["data"]["matchmakingQueue"].as_u64().expect("the server state has a queue length"))
 }

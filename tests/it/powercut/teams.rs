@@ -1,4 +1,4 @@
-//! Teams of 13 KiB, with a pack of our own in which all ids are as long as they may be.
+//! Teams of 13 KiB, using a test pack in which all ids have the maximum length.
 
 use std::path::Path;
 
@@ -6,20 +6,20 @@ use serde_json::{Value, json};
 
 use crate::harness::team::secret_name;
 
-/// Characters of an id, of four bytes each but for its beginning.
+/// Length of an id in characters. All but those of its prefix take four bytes.
 const ID_CHARS: usize = 64;
-/// Pets of a team.
+/// Number of pets per team.
 pub(super) const PETS: usize = 6;
 
 const MANIFEST: &str =
     r#"{"id": "long", "version": "1", "data": {"species": ["p.yaml"], "skills": ["s.yaml"]}}"#;
 
-/// A folder of packs with this one alone. It must stay as long as nodes start.
+/// A packs directory that contains only this pack. It must exist whenever a node starts.
 pub(super) struct LongPack(tempfile::TempDir);
 
 impl LongPack {
     pub(super) fn new() -> Self {
-        let folder = tempfile::tempdir().expect("make a folder of packs");
+        let folder = tempfile::tempdir().expect("create the packs directory");
         let pack = folder.path().join("long");
         let species = format!(
             "- {{id: {}, element: Fire, ability: [{}], emblem: [{}],\n   \
@@ -33,14 +33,14 @@ impl LongPack {
              accuracy: 100}}\n",
             long("skill_"),
         );
-        std::fs::create_dir(&pack).expect("make the folder of the pack");
+        std::fs::create_dir(&pack).expect("create the pack's directory");
         for (file, text) in [("pack.json", MANIFEST), ("p.yaml", &species), ("s.yaml", &skill)] {
-            std::fs::write(pack.join(file), text).expect("write a part of the pack");
+            std::fs::write(pack.join(file), text).expect("write a file of the pack");
         }
         Self(folder)
     }
 
-    /// The setting for it.
+    /// Returns the path to use for `PACKS_DIR`.
     pub(super) fn folder(&self) -> &Path {
         self.0.path()
     }
@@ -50,7 +50,7 @@ fn long(beginning: &str) -> String {
     beginning.chars().chain(std::iter::repeat('🐉')).take(ID_CHARS).collect()
 }
 
-/// A `PlayerSchema` of that pack.
+/// Returns a `PlayerSchema` that uses this pack.
 pub(super) fn team(owner: &str) -> Value {
     let all = |value: u32| json!({"hp": value, "atk": value, "def": value, "spa": value, "spd": value, "spe": value});
     let pet = |slot| {

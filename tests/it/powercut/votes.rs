@@ -1,9 +1,8 @@
-//! What nodes say of their votes, and what of it they find again.
+//! Checks that nodes recover the Raft votes that they reported before a power cut.
 //!
-//! A vote is a term and a node. Who has saved one never goes back behind it: of two votes in one term the
-//! higher node counts, so there may be two leaders in a term, but never two lives that lead under one
-//! vote. The leader tells a node that comes back the term anyway; so what counts is what the node itself
-//! says that it found on its disk.
+//! A vote is a term and a node id, and a node's persisted vote never decreases. Within a term the higher node id wins,
+//! so a term may have two leaders, but two processes must never lead under the same vote. The leader would update a
+//! restarted node's term anyway, so the check uses the vote that the node logs as read from its disk.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -17,12 +16,12 @@ use tokio::task::JoinHandle;
 
 use crate::harness::{Http, Server};
 
-/// Pause between two questions to one node.
+/// Interval for polling a node.
 const PAUSE: Duration = Duration::from_millis(10);
-/// How long an election is waited for.
+/// Timeout for an election.
 const ELECTION_MAX: Duration = Duration::from_secs(2);
 
-/// Ordered as consensus orders them.
+/// A Raft vote, ordered as Raft orders votes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct Vote {
     term: u64,
@@ -35,12 +34,12 @@ impl Vote {
     }
 }
 
-/// What one node has said since somebody listens.
+/// The votes that one node has reported since polling started.
 #[derive(Clone, Debug, Default)]
 struct Said {
     vote: Vote,
     term: u64,
-    /// Votes under which it led.
+    /// Votes under which the node was the leader.
     led: BTreeSet<Vote>,
     wrong: Vec<String>,
 }
@@ -49,7 +48,7 @@ impl Said {
     fn hear(&mut self, raft: &Value) {
         let vote = Vote::read(&raft["vote"]["term"], &raft["vote"]["node"]);
         if vote < self.vote {
-            self.wrong.push(format!("it goes back from {:?} to {vote:?}", self.vote));
+            self.wrong.push(format!("vote regressed from {:?} to {vote:?}", self.vote));
         }
         self.vote = self.vote.max(vote);
         self.term = self.term.max(raft["term"].as_u64().unwrap_or_default());
@@ -59,7 +58,7 @@ impl Said {
     }
 }
 
-/// Listens to one process.
+/// Polls the status of one process.
 struct Listener {
     said: Arc<Mutex<Said>>,
     task: JoinHandle<()>,
@@ -71,7 +70,7 @@ impl Listener {
         let heard = said.clone();
         let task = tokio::spawn(async move {
             while let Ok(answer) = Http::to(node, Method::GET, "/cluster/status").exchange().await {
-                // Not so while it stops.
+                // The request fails while the node is stopping.
                 if answer.status.is_success() {
                     heard.lock().hear(&answer.json()["raft"]);
                 }
@@ -88,29 +87,29 @@ impl Drop for Listener {
     }
 }
 
-/// The votes of some nodes over all their lives.
+/// Tracks the votes of a set of nodes across restarts.
 #[derive(Default)]
 pub(super) struct Votes {
     listeners: Vec<Listener>,
-    /// How often each node has died.
+    /// Number of times that each node has died.
     deaths: Vec<usize>,
-    /// Who led under a vote: a place and a life.
+    /// The leader under each vote, as its node index and restart count.
     led: BTreeMap<Vote, (usize, usize)>,
-    /// Votes that were found again.
+    /// Number of recovered votes that were checked.
     pub(super) found: usize,
-    /// What must not be.
+    /// The violations found.
     pub(super) wrong: Vec<String>,
 }
 
 impl Votes {
-    /// Listens to nodes that run.
+    /// Starts polling the running nodes.
     pub(super) fn listen(&mut self, nodes: &[Server]) {
         self.deaths.resize(nodes.len(), 0);
         self.listeners = nodes.iter().map(|node| Listener::to(node.address())).collect();
     }
 
-    /// Waits until some node says a newer vote than all have said, and a moment longer. Gives how many did:
-    /// they may have reasons not to.
+    /// Waits until a node reports a vote newer than any before, and then for `moment`. Returns the number of nodes with
+    /// a newer vote, which may legitimately be zero.
     pub(super) async fn until_newer(&self, moment: Duration) -> usize {
         let newest = || self.listeners.iter().map(|listener| listener.said.lock().vote).max();
         let (before, began) = (newest(), Instant::now());
@@ -121,19 +120,19 @@ impl Votes {
         self.listeners.iter().filter(|listener| Some(listener.said.lock().vote) > before).count()
     }
 
-    /// The place of the node that led last.
+    /// Returns the index of the most recent leader.
     pub(super) fn leader(&self) -> usize {
         let newest = |at: &usize| self.listeners[*at].said.lock().led.last().copied();
         (0..self.listeners.len()).max_by_key(newest).expect("there are nodes")
     }
 
-    /// The terms with several leaders, which are allowed.
+    /// Returns the number of terms with several leaders, which is allowed.
     pub(super) fn shared_terms(&self) -> usize {
         let terms: Vec<u64> = self.led.keys().map(|vote| vote.term).collect();
         terms.windows(2).filter(|pair| pair[0] == pair[1]).count()
     }
 
-    /// Compares what was said with what those who died have found; all of them run again.
+    /// Compares the reported votes with those that the killed nodes recovered. All nodes must be running again.
     pub(super) fn check(&mut self, nodes: &[Server], died: &[usize]) {
         for (at, listener) in std::mem::take(&mut self.listeners).iter().enumerate() {
             let said = listener.said.lock().clone();
@@ -150,7 +149,7 @@ impl Votes {
                 let found = found(&nodes[at]);
                 if found < said.vote || found.term < said.term {
                     let (vote, term) = (said.vote, said.term);
-                    wrong.push(format!("it said {vote:?} and term {term}, and found {found:?}"));
+                    wrong.push(format!("reported {vote:?} and term {term}, but recovered {found:?}"));
                 }
                 self.found += 1;
             }
@@ -159,10 +158,10 @@ impl Votes {
     }
 }
 
-/// The vote that a node says it found at its start.
+/// Returns the vote that a node logged as recovered at startup.
 fn found(node: &Server) -> Vote {
     let line = node.log().find(|line| line.contains("the data folder is open"));
-    let line = line.expect("a node says what it starts from");
-    let line: Value = serde_json::from_str(&line).expect("its log is JSON");
+    let line = line.expect("the node logs its recovered state");
+    let line: Value = serde_json::from_str(&line).expect("the log line is JSON");
     Vote::read(&line["raft.vote_term"], &line["raft.vote_node"])
 }

@@ -1,4 +1,4 @@
-//! Revoked tokens, as other services see them, and those that other services revoke.
+//! Tests for the shared token blacklist: revocations published to other services, and revocations made by them.
 
 use std::collections::BTreeMap;
 
@@ -19,14 +19,14 @@ fn key(token: &str) -> String {
     format!("arcadia:auth:blacklist:{}", jwt::id(token))
 }
 
-/// What others are told of a token that counts no more.
+/// Returns the blacklist entry of a revoked token, as other services read it.
 pub(super) fn revoked(redis: &Redis, token: &str) -> BTreeMap<String, String> {
     redis.ask(redis::cmd("HGETALL").arg(key(token)))
 }
 
 async fn until_revoked(redis: &Redis, token: &str) {
     let there = || async { revoked(redis, token) };
-    let told = eventually("the revocation", there, |told| !told.is_empty()).await;
+    let told = eventually("blacklist entry", there, |told| !told.is_empty()).await;
     assert_eq!(told["jti"], jwt::id(token));
     assert!(told["expiry"].parse::<u64>().ok() > told["revokedAt"].parse::<u64>().ok());
     let expires: i64 = redis.ask(redis::cmd("PTTL").arg(key(token)));
@@ -45,16 +45,16 @@ async fn a_logout_is_told_to_other_services_also_when_their_redis_was_away_or_ha
     until_revoked(&redis, &ann.access).await;
 
     redis.kill();
-    assert_eq!(logout(&bob, 2).await.status, 200, "nobody waits for it");
+    assert_eq!(logout(&bob, 2).await.status, 200, "logout does not wait for Redis");
     for node in &trio.nodes {
-        assert_eq!(verify(&bob.access, node).await, 401, "it holds all the same");
+        assert_eq!(verify(&bob.access, node).await, 401, "the revocation applies without Redis");
     }
     redis.start_again().await;
     until_revoked(&redis, &bob.access).await;
     until_revoked(&redis, &ann.access).await;
 }
 
-/// What another service does to revoke a token.
+/// Revokes a token as another service would.
 fn revoke(redis: &impl Servers, token: &str) {
     let key = key(token);
     let fields = [("jti", jwt::id(token).as_str()), ("reason", "kicked")]
@@ -83,7 +83,7 @@ async fn who_is_connected_is_dismissed_everywhere_when_another_service_revokes_h
     redis.kill();
     for node in &trio.nodes {
         let known = || verify(&ann.access, node);
-        eventually("a refusal without Redis", known, |status| *status == 401).await;
+        eventually("rejection without Redis", known, |status| *status == 401).await;
     }
     for client in &of_bob {
         client.settle().await;
@@ -124,11 +124,11 @@ async fn what_another_service_has_revoked_counts_nowhere_any_more_with_and_witho
     }
     revoke(&redis, &ann.access);
     let at_the_first = || verify(&ann.access, &trio.nodes[0]);
-    eventually("a refusal", at_the_first, |status| *status == 401).await;
+    eventually("rejection", at_the_first, |status| *status == 401).await;
     redis.kill();
     for node in &trio.nodes {
         let known = || verify(&ann.access, node);
-        eventually("a refusal without Redis", known, |status| *status == 401).await;
+        eventually("rejection without Redis", known, |status| *status == 401).await;
         assert_eq!(refusal(ann.dial(node)).await, "TOKEN_BLACKLISTED");
         assert_eq!(refresh(&ann.refresh, node).await.0, 401);
     }
