@@ -14,7 +14,7 @@ use crate::record::log::Written;
 use crate::record::times;
 
 /// Message of the log line in which a node reports that the feature level was raised.
-const RAISED: &str = "the behaviour level is raised";
+const RAISED: &str = "raised the feature level";
 
 /// One effect of an entry, as logged by a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
