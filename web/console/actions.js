@@ -50,7 +50,7 @@ function confirm({ title, means, warning, yes, path, body = () => ({}), field, p
       app.refresh()
     } catch (error) {
       const isRefused = error instanceof Refusal
-      show(trouble, isRefused ? error.message : 'No answer came, so it may be done. Look before you repeat it.')
+      show(trouble, isRefused ? error.message : 'The server did not respond, but the action may have succeeded. Check the result before you retry.')
       act.disabled = false
     }
   }
@@ -73,9 +73,9 @@ function tell(message) {
 /** @param {import('./types.js').ClusterNode} node */
 export function giveLead(node) {
   confirm({
-    title: `Give the lead to ${label(node)}?`,
-    means: ['Turns wait for a moment. Nobody is disconnected.'],
-    yes: 'Give it the lead',
+    title: `Transfer leadership to ${label(node)}?`,
+    means: ['Battles pause briefly. No player is disconnected.'],
+    yes: 'Transfer leadership',
     path: 'leader',
     body: () => ({ to: node.node }),
   })
@@ -87,13 +87,13 @@ export function drain(node) {
   const leaving = overview.nodes.filter(({ state }) => state === 'draining').map(({ node }) => node)
   const { voters, here, spare } = majority(overview, [node.node, ...leaving])
   const isLast = overview.nodes.length === 1
-  const warning = isLast ? 'The game ends: there is no other node.' : `Everything stands still then: ${here} of ${voters} voters are left, which is no majority.`
+  const warning = isLast ? 'This is the only node. Draining it takes the game offline.' : `The cluster will lose quorum and all battles will pause: only ${here} of ${voters} voters will remain.`
   confirm({
     title: `Drain ${label(node)}?`,
     means: [
-      isLast ? 'Its players are disconnected, and its process ends.' : 'Its players move to the other nodes: one reconnect each. Then its process ends.',
-      `To have it back, start it again on ${machine(node)}.`,
-      ...(node.node === app.me?.node && !isLast ? ['It serves this page: go on at another node’s console.'] : []),
+      isLast ? 'Its players are disconnected and its process exits.' : 'Each of its players reconnects once, to another node. Then its process exits.',
+      `To bring it back, start it on ${machine(node)}.`,
+      ...(node.node === app.me?.node && !isLast ? ['This node serves this page. Use another node’s console afterwards.'] : []),
     ],
     warning: node.role !== 'learner' && spare < 0 ? warning : null,
     yes: `Drain node ${node.node}`,
@@ -105,7 +105,7 @@ export function drain(node) {
 export function kick(playerId, name) {
   confirm({
     title: `Disconnect ${name || playerId}?`,
-    means: ['All connections of this player end, and the game doesn’t connect again by itself.', 'The player may come back: tokens stay valid, and a battle waits as after a lost connection.'],
+    means: ['All of this player’s connections are closed. Their client does not reconnect automatically.', 'The player can connect again: their tokens stay valid, and a running battle waits for them as after any lost connection.'],
     yes: 'Disconnect',
     path: `players/${encodeURIComponent(playerId)}/kick`,
   })
@@ -117,15 +117,15 @@ const DAY_S = 86_400
 export function ban(playerId, name) {
   confirm({
     title: `Ban ${name || playerId}?`,
-    means: ['The player is disconnected, loses the battle that goes on, and gets in nowhere until the ban ends.', 'The game is told the reason.'],
+    means: ['The player is disconnected, forfeits any running battle, and cannot log in or connect until the ban ends.', 'The reason is sent to their client.'],
     field: 'Reason',
     pick: {
-      name: 'For',
+      name: 'Duration',
       options: [
-        ['a day', DAY_S],
-        ['a week', 7 * DAY_S],
+        ['1 day', DAY_S],
+        ['1 week', 7 * DAY_S],
         ['30 days', 30 * DAY_S],
-        ['until it is lifted', null],
+        ['until lifted', null],
       ],
     },
     yes: 'Ban',
@@ -137,8 +137,8 @@ export function ban(playerId, name) {
 /** @param {string} playerId @param {string} name */
 export function liftBan(playerId, name) {
   confirm({
-    title: `Let ${name || playerId} play again?`,
-    means: ['The ban ends now.'],
+    title: `Lift the ban on ${name || playerId}?`,
+    means: ['The player can play again immediately.'],
     yes: 'Lift the ban',
     path: 'bans/lift',
     body: () => ({ player: playerId }),
@@ -149,7 +149,7 @@ export function liftBan(playerId, name) {
 export function closeRoom(room) {
   confirm({
     title: `Close the room of ${room.players.map(seat => seat.playerName || seat.playerId).join(' and ')}?`,
-    means: ['The battle ends now, without a winner. Both players are free to queue again.'],
+    means: ['The battle ends immediately, without a winner. Both players can queue again.'],
     yes: 'Close the room',
     path: `rooms/${encodeURIComponent(room.roomId)}/close`,
   })
@@ -161,8 +161,8 @@ export function closeRoom(room) {
  */
 export function announce(whom, to) {
   confirm({
-    title: `Tell ${whom} something`,
-    means: ['Their clients get it as `announcement`, and show it if the game does.'],
+    title: `Send an announcement to ${whom}`,
+    means: ['Clients receive it as an `announcement` event. Players see it only if their client displays that event.'],
     field: 'Text',
     yes: 'Send',
     path: 'announce',

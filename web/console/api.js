@@ -58,9 +58,9 @@ export async function ask(path, { body, signal } = {}) {
     answer = await response.json()
   } catch (error) {
     if (signal?.aborted) throw error
-    const why = status ? `something else answers in its place (status ${status})` : deadline.aborted ? 'it takes too long' : 'no connection'
+    const why = status ? `unexpected response, possibly from a proxy (HTTP ${status})` : deadline.aborted ? 'request timed out' : 'connection failed'
     throw new Silence(why)
   }
-  if (status >= 400) throw new Refusal(status, answer.code ?? '', answer.message ?? `status ${status}`)
+  if (status >= 400) throw new Refusal(status, answer.code ?? '', answer.message ?? `HTTP ${status}`)
   return answer
 }

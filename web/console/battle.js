@@ -57,14 +57,14 @@ export async function room(id, signal) {
     head(found.end ? '#/ended' : '#/rooms', 'Battles', links(found.players)),
     facts(
       found.end ? outcome(found.players, found.end.winner, found.end.reason) : presence(found),
-      found.end ? ['Began ', time(found.startedAt)] : `Runs for ${span(since(found.startedAt))}`,
-      `Home: node ${found.home}`,
+      found.end ? ['Started ', time(found.startedAt)] : `Running for ${span(since(found.startedAt))}`,
+      `Coordinator: node ${found.home}`,
       count(found.inputs, 'choice'),
       `Pack ${found.pack}`,
     ),
     mayAct() &&
       !found.end &&
-      h('p', { class: 'buttons' }, button('Tell both…', () => announce('both players', { room: found.roomId })), button('Close the room…', () => closeRoom(found), 'danger')),
+      h('p', { class: 'buttons' }, button('Announce to both…', () => announce('both players', { room: found.roomId })), button('Close the room…', () => closeRoom(found), 'danger')),
     viewer(steps),
   ]
   if (found.end) known.over = draw
@@ -81,12 +81,12 @@ export async function report(id, signal) {
   const draw = () => [
     head('#/battles', 'Reports', links(found.players)),
     facts(
-      found.endedAt ? outcome(found.players, found.winner, found.reason) : 'It runs',
-      ['Began ', time(found.startedAt)],
-      found.seconds !== null && `Took ${span(found.seconds * 1000)}`,
-      found.roomId && !found.endedAt && h('a', { href: `#/rooms/${found.roomId}` }, 'See it as it runs'),
+      found.endedAt ? outcome(found.players, found.winner, found.reason) : 'Running',
+      ['Started ', time(found.startedAt)],
+      found.seconds !== null && `Lasted ${span(found.seconds * 1000)}`,
+      found.roomId && !found.endedAt && h('a', { href: `#/rooms/${found.roomId}` }, 'Watch live'),
     ),
-    found.endedAt && steps.length === 0 ? nothing('There are no messages of this battle.', 'They are added a moment after its end, unless it could not be played again.') : viewer(steps),
+    found.endedAt && steps.length === 0 ? nothing('This report has no messages.', 'Messages are added shortly after a battle ends, unless it cannot be replayed.') : viewer(steps),
   ]
   if (found.endedAt && steps.length > 0) known.over = draw
   return draw
@@ -117,7 +117,7 @@ function story(messages, now) {
 
 /** @param {Step[]} steps */
 function viewer(steps) {
-  if (steps.length === 0) return nothing('Nothing has been played yet.', 'The battle begins when both players are ready.')
+  if (steps.length === 0) return nothing('No turns have been played yet.', 'The battle starts when both players are ready.')
   const last = steps.length - 1
   const at = Math.min(chosen.step ?? last, last)
   const { state, turn, message } = steps[at]
@@ -155,7 +155,7 @@ function viewer(steps) {
   const words = `${turn ? `Turn ${number(turn)}, ` : ''}step ${number(at + 1)} of ${number(last + 1)}`
   return h(
     'section',
-    { class: 'battle', 'aria-label': 'The battle step by step', onkeydown },
+    { class: 'battle', 'aria-label': 'Battle replay', onkeydown },
     h(
       'div',
       { class: 'stage' },
@@ -163,15 +163,15 @@ function viewer(steps) {
       h(
         'div',
         { class: 'steps card' },
-        jump('«', 'To the start', 0),
-        jump('‹', 'One step back', at - 1),
+        jump('«', 'First step', 0),
+        jump('‹', 'Previous step', at - 1),
         h('button', { type: 'button', class: 'play', onclick: play }, chosen.playing ? 'Pause' : 'Play'),
-        jump('›', 'One step on', at + 1),
-        jump('»', 'To the end', last),
+        jump('›', 'Next step', at + 1),
+        jump('»', 'Last step', last),
         h('span', { class: 'soft at' }, words),
         h('input', { type: 'range', min: 0, max: last, value: at, 'aria-label': 'Step', 'aria-valuetext': words, oninput: event => (stop(), go(Number(event.target.value))) }),
       ),
-      h('details', { class: 'raw' }, h('summary', null, `The message itself, number ${message.sequenceId}`), h('pre', null, JSON.stringify(message, null, 2))),
+      h('details', { class: 'raw' }, h('summary', null, `Raw message ${message.sequenceId}`), h('pre', null, JSON.stringify(message, null, 2))),
     ),
     told(steps, at, go),
   )
@@ -183,7 +183,7 @@ function told(steps, at, go) {
   const part = steps.slice(from, from + SHOWN)
   return h(
     'ol',
-    { class: 'story card', id: 'story', 'aria-label': 'What happened' },
+    { class: 'story card', id: 'story', 'aria-label': 'Battle messages' },
     part.map(({ message, state, turn }, place) => {
       const step = from + place
       const isNew = place === 0 || turn !== part[place - 1].turn
@@ -220,7 +220,7 @@ function one({ name, rage, maxRage, activePet, team }, side) {
       { class: 'team', 'aria-label': 'Team' },
       team.map(({ id, name, speciesID, currentHp, maxHp }) => {
         const is = currentHp <= 0 ? 'fainted' : id === activePet ? 'fights' : 'waits'
-        return h('li', { key: id, class: is, title: `${name || plain(speciesID)}: ${currentHp} of ${maxHp} HP` }, h('span', { class: 'unseen' }, `${name || plain(speciesID)}: ${is}`))
+        return h('li', { key: id, class: is, title: `${name || plain(speciesID)}: ${currentHp} of ${maxHp} HP` }, h('span', { class: 'unseen' }, `${name || plain(speciesID)}: ${{ fainted: 'fainted', fights: 'active', waits: 'in reserve' }[is]}`))
       }),
     ),
   )

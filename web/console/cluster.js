@@ -43,13 +43,13 @@ export const leaderOf = overview => (majority(overview).spare < 0 ? null : overv
  */
 export function condition(node, overview) {
   const leader = leaderOf(overview)
-  if (isMissing(node, overview)) return { tone: 'bad', word: 'gone' }
-  if (leader === null) return { tone: 'warn', word: 'waits' }
+  if (isMissing(node, overview)) return { tone: 'bad', word: 'unreachable' }
+  if (leader === null) return { tone: 'warn', word: 'waiting' }
   if (node.state === 'draining' || node.health === 'stopping') return { tone: 'note', word: 'draining' }
   if (node.state === 'new') return { tone: 'note', word: 'joining' }
-  if (node.health === 'unhealthy') return { tone: 'bad', word: 'unwell' }
+  if (node.health === 'unhealthy') return { tone: 'bad', word: 'unhealthy' }
   if ((node.behind ?? 0) > BEHIND) return { tone: 'warn', word: 'behind' }
-  return { tone: 'good', word: node.node === leader ? 'leads' : 'follows' }
+  return { tone: 'good', word: node.node === leader ? 'leader' : 'follower' }
 }
 
 /** The machine's name without its port. @param {ClusterNode} node */

@@ -44,22 +44,22 @@ function waiting(overview, serves) {
     return [
       {
         tone: 'bad',
-        what: 'Everything stands still',
-        means: `${here} of ${voters} voters ${here === 1 ? 'is' : 'are'} here, and ${needed} are needed. Battles wait and nobody gets in, but nobody loses time or a battle by it.`,
+        what: 'The cluster has lost quorum',
+        means: `${here} of ${voters} voters ${here === 1 ? 'is' : 'are'} reachable; a quorum needs ${needed}. Battles are paused and players cannot connect. The pause does not cost players clock time or battles.`,
         steps: [
-          `Start ${list(away.map(label))} again on ${places(away)}. If a process ends at once, its last line of log says why.`,
-          'Only if most voters are lost for ever: `serverv2 cluster recover` on a survivor (docs/backup.md).',
+          `Start ${list(away.map(label))} on ${places(away)}. If a process exits immediately, read its last log line for the cause.`,
+          'Do not run `serverv2 cluster recover` unless a majority of the voters is permanently lost. In that case, run it on one surviving node (docs/backup.md).',
         ],
         reasons,
       },
     ]
   }
   if (overview.leader === null) {
-    const steps = ['Wait some seconds: a leader is elected by itself.', 'If it lasts, look for lost packets between the nodes.']
-    return [{ tone: 'bad', what: 'No node leads', means: 'Battles stand still, and nobody gets in.', steps, reasons }]
+    const steps = ['Wait a few seconds: the nodes elect a leader automatically.', 'If there is still no leader, check for packet loss between the nodes.']
+    return [{ tone: 'bad', what: 'The cluster has no leader', means: 'Battles are paused and players cannot connect.', steps, reasons }]
   }
   if (reasons.length === 0) return []
-  return [{ tone: 'warn', what: `Node ${serves} takes no players yet`, means: 'They are at the other nodes.', steps: ['Wait a moment. If it lasts, read the reasons below.'], reasons }]
+  return [{ tone: 'warn', what: `Node ${serves} is not ready`, means: 'It does not accept players yet. The other nodes serve them.', steps: ['Wait a few seconds. If the node is still not ready, read the reasons below.'], reasons }]
 }
 
 /** @param {Overview} overview @returns {Finding[]} */
@@ -71,14 +71,14 @@ function missing(overview) {
   return [
     {
       tone: 'bad',
-      what: `${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} gone`.replace(/^n/, 'N'),
+      what: `${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} unreachable`.replace(/^n/, 'N'),
       means: isAtRisk
-        ? `Players go on at the other nodes. ${here} of ${voters} voters are left: if one more is lost, everything stands still.`
-        : 'Players go on at the other nodes.',
+        ? `Players continue on the other nodes. Only ${here} of ${voters} voters are reachable: if one more fails, the cluster loses quorum and all battles pause.`
+        : 'Players continue on the other nodes.',
       steps: [
-        `Start ${away.length === 1 ? 'it' : 'them'} again on ${places(away)}. If the process ends at once, its last line of log says why.`,
-        ...(isAtRisk ? ['Restart and drain none of the others until then.'] : []),
-        'If its disk is lost: add a node with a new id, and remove this one (docs/cluster.md).',
+        `Start ${list(away.map(label))} on ${places(away)}. If a process exits immediately, read its last log line for the cause.`,
+        ...(isAtRisk ? [`Do not restart or drain any other node until ${list(away.map(label))} ${away.length === 1 ? 'is' : 'are'} back.`] : []),
+        'If an unreachable node has lost its disk, add a node with a new ID, then remove the failed node (docs/cluster.md).',
       ],
     },
   ]
@@ -94,43 +94,43 @@ function nodes(overview) {
     const { word } = condition(node, overview)
     /** @type {Finding[]} */
     const found = []
-    if (word === 'unwell') {
+    if (word === 'unhealthy') {
       found.push({
         tone: 'bad',
-        what: `${name} serves nobody`,
-        means: 'It runs and can’t play along. Its players are at other nodes.',
-        steps: [`Ask it why: \`serverv2 cluster status\` on ${machine(node)}.`, 'Restart it: nothing is lost by that.'],
+        what: `${name} is unhealthy`,
+        means: 'It is running but cannot serve players. The other nodes serve them.',
+        steps: [`Run \`serverv2 cluster status\` on ${machine(node)} to see the cause.`, `Then restart ${label(node)}. A restart loses no data.`],
       })
     }
     if (word === 'behind') {
       found.push({
         tone: 'warn',
-        what: `${name} is ${count(node.behind ?? 0, 'entry', 'entries')} behind`,
-        means: 'Its players see old states.',
-        steps: ['If it has just come back, wait: it catches up by itself.', 'Otherwise look at its disk, its processor and its network.'],
+        what: `${name} is ${count(node.behind ?? 0, 'Raft log entry', 'Raft log entries')} behind`,
+        means: 'Its players see stale state.',
+        steps: ['If it has just rejoined, wait: it catches up automatically.', 'Otherwise, check its disk, CPU and network.'],
       })
     }
     if (node.connections !== null && node.connectionsMax && node.connections >= 0.9 * node.connectionsMax) {
       found.push({
         tone: 'warn',
-        what: `${name} is almost full`,
-        means: `It has ${number(node.connections)} of ${number(node.connectionsMax)} connections, and refuses players beyond that.`,
+        what: `${name} is near its connection limit`,
+        means: `It has ${number(node.connections)} of ${number(node.connectionsMax)} connections open. At the limit it refuses new connections.`,
         steps: ['Add a node, or raise `CONNECTIONS_MAX`.'],
       })
     }
     if ((node.load ?? 0) >= 90) {
       found.push({
         tone: 'warn',
-        what: `${name} is at ${number(node.load ?? 0)} % of its processors`,
-        means: 'Answers to its players get late.',
-        steps: ['Look at what else runs on its machine, or add a node.'],
+        what: `${name} is at ${number(node.load ?? 0)} % CPU`,
+        means: 'Its players get slow responses.',
+        steps: ['Check for other processes on its host, or add a node.'],
       })
     }
     return found
   })
 }
 
-const SERVICES = { redis: 'Redis', mirror: 'The copy in Redis', database: 'The database' }
+const SERVICES = { redis: 'Redis', mirror: 'The Redis mirror', database: 'The database' }
 
 /** @param {import('./types.js').Service} service @returns {Finding[]} */
 function service({ name, state }) {
@@ -139,9 +139,9 @@ function service({ name, state }) {
   return [
     {
       tone: name === 'database' ? 'bad' : 'warn',
-      what: `${SERVICES[name]} ${isAway ? 'does not answer' : 'takes no writes'}`,
-      means: name === 'database' ? 'Battles go on. Players can’t log in or register.' : 'Players notice nothing. Other services read old data.',
-      steps: [isAway ? 'Check that it runs, and the network to it. The nodes connect again by themselves.' : 'Is its memory or disk full, or is it a replica now?'],
+      what: `${SERVICES[name]} ${isAway ? 'is unreachable' : 'is rejecting writes'}`,
+      means: name === 'database' ? 'Players cannot log in or register. Battles continue.' : 'Other services read stale data. Players are not affected.',
+      steps: [isAway ? 'Check that it is running and that the nodes can reach it. They reconnect automatically.' : 'Check whether it is out of memory or disk space, or has become a read-only replica.'],
     },
   ]
 }
@@ -155,18 +155,18 @@ function players(overview, { node, answerMs, syncMs }) {
   if (queue.size > 1 && queue.averageWaitMs > LONG_WAIT_MS) {
     found.push({
       tone: 'warn',
-      what: `${number(queue.size)} players wait and are not paired`,
-      means: `They have waited for ${span(queue.averageWaitMs)} on average.`,
-      steps: ['The page “Queue” says for each of them why.'],
+      what: `${number(queue.size)} queued players are not being matched`,
+      means: `The average wait is ${span(queue.averageWaitMs)}.`,
+      steps: ['Open the Queue page to see the reason for each player.'],
     })
   }
   if (answerMs > SLOW_ANSWER_MS) {
     found.push({
       tone: 'warn',
-      what: 'Answers are slow',
+      what: 'Responses are slow',
       means: `Players wait ${span(answerMs)} for each turn.`,
       steps: [
-        syncMs > answerMs / 2 ? `The disk of node ${node} takes ${span(syncMs)} of it: find out who else uses it (\`iostat -x 1\`).` : 'Look for a slow disk (`iostat -x 1`) or a slow network at most of the nodes.',
+        syncMs > answerMs / 2 ? `Check what else is using the disk of node ${node} (\`iostat -x 1\`): a disk sync takes ${span(syncMs)}.` : 'Check every node for a slow disk (`iostat -x 1`) or a slow network. Each turn waits for a majority of the voters.',
       ],
     })
   }
@@ -181,9 +181,9 @@ function elections({ at }, events) {
   return [
     {
       tone: 'warn',
-      what: `The lead has changed ${lately.length} times in 15 minutes`,
-      means: 'Turns hang for a moment each time.',
-      steps: ['Look for lost packets between the nodes, busy processors and slow disks.'],
+      what: `The leader has changed ${lately.length} times in 15 minutes`,
+      means: 'Each election pauses battles briefly.',
+      steps: ['Check for packet loss between the nodes, high CPU load and slow disks.'],
     },
   ]
 }
@@ -195,13 +195,13 @@ function changes(overview) {
   /** @type {Finding[]} */
   const found = []
   if (draining.length) {
-    found.push({ tone: 'note', what: `${list(draining.map(label))} is draining`.replace(/^n/, 'N'), means: 'Its players move to the other nodes; then it ends.', steps: [] })
+    found.push({ tone: 'note', what: `${list(draining.map(label))} is draining`.replace(/^n/, 'N'), means: 'Its players move to the other nodes, then its process exits.', steps: [] })
   }
   if (overview.isJoint) {
-    found.push({ tone: 'note', what: 'The members are being changed', means: 'This takes a moment.', steps: [] })
+    found.push({ tone: 'note', what: 'A membership change is in progress', means: 'It should finish shortly.', steps: [] })
   }
   if (known > overview.level) {
-    found.push({ tone: 'note', what: `All nodes know level ${known}`, means: `The cluster behaves as level ${overview.level} until \`serverv2 cluster upgrade\`.`, steps: [] })
+    found.push({ tone: 'note', what: `All nodes support feature level ${known}`, means: `The cluster stays at feature level ${overview.level} until you run \`serverv2 cluster upgrade\`.`, steps: [] })
   }
   return found
 }

@@ -22,12 +22,12 @@ const RANGES = [
 const PLOTS = [
   ['Players', sample => sample.players, number, 10],
   ['Battles', sample => sample.rooms, number, 5],
-  ['In the queue', sample => sample.queue, number, 10],
-  ['Commands a second', sample => (sample.commands * 1000) / past.everyMs, number, 10],
-  ['Time for an answer', sample => sample.answerMs, span, 50],
-  ['Time for the disk', sample => sample.syncMs, span, 50],
-  ['Clients of this node', sample => sample.sockets, number, 10],
-  ['Load of this node', sample => sample.load, value => `${number(value)} %`, 100],
+  ['Queued players', sample => sample.queue, number, 10],
+  ['Commands per second', sample => (sample.commands * 1000) / past.everyMs, number, 10],
+  ['Response time', sample => sample.answerMs, span, 50],
+  ['Disk sync time', sample => sample.syncMs, span, 50],
+  ['Connections to this node', sample => sample.sockets, number, 10],
+  ['CPU load of this node', sample => sample.load, value => `${number(value)} %`, 100],
 ]
 
 /** The time that is pointed at, in all plots. @type {number | null} */
@@ -40,11 +40,11 @@ export async function history(hours) {
     const from = start(to, Number(hours) || 1)
     const events = past.events.filter(event => Date.parse(event.at) >= from)
     return [
-      h('header', { class: 'head' }, h('h1', null, 'History'), choice('How far back', RANGES, hours ? `#/history/${hours}` : '#/history')),
+      h('header', { class: 'head' }, h('h1', null, 'History'), choice('Time range', RANGES, hours ? `#/history/${hours}` : '#/history')),
       plots(from, to, events),
-      h('h2', null, 'What happened'),
-      events.length === 0 ? nothing('Nothing out of the ordinary.') : h('div', { class: 'card happened' }, happenings(events)),
-      h('p', { class: 'soft small' }, `As node ${app.me?.node} has seen it since it started. Times are those of your clock; point at one for UTC, which the log has.`),
+      h('h2', null, 'Events'),
+      events.length === 0 ? nothing('No events in this period.') : h('div', { class: 'card happened' }, happenings(events)),
+      h('p', { class: 'soft small' }, `Recorded by node ${app.me?.node} since it started. Times are in your time zone; hover over one to see UTC, which the logs use.`),
     ]
   }
 }
@@ -64,7 +64,7 @@ function plots(from, to, events) {
       class: 'plots',
       tabindex: 0,
       role: 'group',
-      'aria-label': 'Plots; the arrow keys move along the time',
+      'aria-label': 'Charts; use the arrow keys to move along the time axis',
       onkeydown: event => {
         if (event.key === 'ArrowLeft') point((pointed ?? to) - step)
         if (event.key === 'ArrowRight') point((pointed ?? from) + step)
@@ -89,7 +89,7 @@ function plots(from, to, events) {
           onpointerleave: () => point(null),
         },
         h('figcaption', null, name, h('b', null, value === null ? '–' : say(value)), h('span', { class: 'soft small' }, pointed === null ? 'now' : clock(new Date(pointed), false))),
-        plot(line, { top, marks, cursor: pointed, words: `${name}: at most ${say(Math.max(0, ...seen))}` }),
+        plot(line, { top, marks, cursor: pointed, words: `${name}: peak ${say(Math.max(0, ...seen))}` }),
         h('div', { class: 'axis soft small', 'aria-hidden': true }, h('span', null, clock(new Date(from), false)), h('span', null, `up to ${say(top)}`), h('span', null, clock(new Date(to), false))),
       )
     }),

@@ -80,7 +80,7 @@ async function look() {
 /** A page that is refused says so, and the rest goes on. @param {unknown} error @returns {Draw} */
 function refused(error) {
   if (!(error instanceof Refusal) || error.status === 401) throw error
-  return () => nothing(error.status === 404 ? 'This is not there any more.' : 'The server can’t show this now.', error.message)
+  return () => nothing(error.status === 404 ? 'Not found. It may no longer exist.' : 'The server could not load this page.', error.message)
 }
 
 function paint() {
@@ -97,7 +97,7 @@ function bar(path) {
   const { queue, rooms, players } = /** @type {import('./types.js').Overview} */ (app.overview)
   /** @type {[string, string, number | null, RegExp][]} */
   const links = [
-    ['#/', 'Now', null, /^$/],
+    ['#/', 'Overview', null, /^$/],
     ['#/queue', 'Queue', queue.size, /^queue/],
     ['#/rooms', 'Battles', rooms.active + rooms.waiting, /^(rooms|ended|battles)/],
     ['#/players', 'Players', players.connected, /^players/],
@@ -108,8 +108,8 @@ function bar(path) {
     h(
       'span',
       { class: 'who' },
-      mayAct() && button('Tell everybody…', () => announce('everybody', 'all'), 'quiet'),
-      app.me && h('span', { class: 'soft name', title: `Version ${app.me.version}${app.me.until ? `, token until ${clock(new Date(app.me.until))}` : ''}` }, `${app.me.cluster}, ${app.me.role === 'viewer' ? 'only looking' : app.me.name}`),
+      mayAct() && button('Announce…', () => announce('all players', 'all'), 'quiet'),
+      app.me && h('span', { class: 'soft name', title: `Version ${app.me.version}${app.me.until ? `, token valid until ${clock(new Date(app.me.until))}` : ''}` }, `${app.me.cluster}, ${app.me.role === 'viewer' ? 'read-only' : app.me.name}`),
       button('Log out', () => (forgetToken(), look()), 'quiet'),
     ),
   ]
@@ -126,14 +126,14 @@ function lost() {
     h(
       'div',
       null,
-      h('h1', null, me ? `Node ${me.node}, which serves this page, does not answer` : 'The server does not answer'),
-      h('p', null, `Since ${clock(since)}: ${why}. `, overview && 'Below is what it said last.'),
+      h('h1', null, me ? `Node ${me.node}, which serves this page, is not responding` : 'The server is not responding'),
+      h('p', null, `Since ${clock(since)}: ${why}. `, overview && 'The data below is from its last response.'),
     ),
     h(
       'ul',
       null,
-      h('li', null, others.length ? ['See the cluster through ', others.map((node, at) => [at > 0 && ' or ', h('a', { href: node.console, onclick: hand }, label(node))]), '.'] : 'See the cluster through the console of another node.'),
-      h('li', null, 'This page goes on by itself as soon as there is an answer.'),
+      h('li', null, others.length ? ['Open the console on ', others.map((node, at) => [at > 0 && ' or ', h('a', { href: node.console, onclick: hand }, label(node))]), '.'] : 'Open the console on another node.'),
+      h('li', null, 'This page resumes automatically when the node responds.'),
     ),
   )
 }
@@ -168,8 +168,8 @@ function login(why) {
       { class: 'login card', onsubmit },
       h('h1', null, 'Console'),
       why && h('p', { class: 'trouble', role: 'alert' }, why),
-      h('p', null, prose('Run `serverv2 console` on a node. Open the address that it prints, or paste it here.')),
-      h('label', { for: 'token' }, 'Address or token'),
+      h('p', null, prose('Run `serverv2 console` on a node. Open the URL that it prints, or paste it here.')),
+      h('label', { for: 'token' }, 'URL or console token'),
       h('input', { id: 'token', name: 'token', type: 'password', autocomplete: 'off', required: true }),
       h('button', { class: 'first' }, 'Open'),
     ),
@@ -181,7 +181,7 @@ function login(why) {
 function signTab() {
   const found = app.lost || !app.overview ? [] : troubles(app.overview).filter(({ tone }) => tone !== 'note')
   const tone = app.lost || found.some(({ tone }) => tone === 'bad') ? 'bad' : found.length ? 'warn' : 'good'
-  const what = app.lost ? 'No answer' : found[0]?.what
+  const what = app.lost ? 'No response' : found[0]?.what
   sign(`${what ? `${what} – ` : ''}${app.me?.cluster ?? 'Console'}`, tone)
 }
 

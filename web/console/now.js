@@ -34,9 +34,9 @@ function verdict(overview) {
   const notes = found.filter(({ tone }) => tone === 'note')
   return h(
     'section',
-    { class: 'verdict', 'aria-label': 'What is wrong', 'aria-live': 'polite' },
+    { class: 'verdict', 'aria-label': 'Problems', 'aria-live': 'polite' },
     bad.length === 0 &&
-      h('div', { class: 'well', key: 'well' }, h('h1', null, 'All is well'), h('p', { class: 'soft' }, overview.nodes.length === 1 ? 'One node stands alone.' : `Node ${overview.leader} leads ${number(overview.nodes.length)} nodes.`)),
+      h('div', { class: 'well', key: 'well' }, h('h1', null, 'No problems found'), h('p', { class: 'soft' }, overview.nodes.length === 1 ? 'Running as a single node.' : `${number(overview.nodes.length)} nodes; node ${overview.leader} is the leader.`)),
     bad.map(({ tone, what, means, steps, reasons }) =>
       h(
         'article',
@@ -62,7 +62,7 @@ function cluster(overview) {
       'div',
       null,
       table('Nodes', [...nodeColumns(overview), ...(mayAct() ? [{ name: '', kind: 'end', cell: /** @param {ClusterNode} node */ node => acts(node, overview) }] : [])], overview.nodes, ({ node }) => node),
-      h('p', { class: 'soft small' }, leader === null ? 'No node leads' : `Node ${leader} leads in term ${term}`, ` · ${number(committed)} entries committed · behaviour level ${level} · this page comes from node ${app.me?.node}`),
+      h('p', { class: 'soft small' }, leader === null ? 'No leader' : `Node ${leader} is the leader in term ${term}`, ` · ${number(committed)} entries committed · feature level ${level} · page served by node ${app.me?.node}`),
     ),
   )
 }
@@ -78,17 +78,17 @@ function nodeColumns(overview) {
       kind: 'bare',
       cell: node => {
         const { tone, word } = condition(node, overview)
-        return [state(tone, word), node.role === 'learner' && h('span', { class: 'soft under' }, 'no vote')]
+        return [state(tone, word), node.role === 'learner' && h('span', { class: 'soft under' }, 'learner')]
       },
     },
     {
       name: 'Lag',
       kind: 'number',
-      cell: node => known(node.behind, behind => [behind === 0 ? 'none' : number(behind), node.heardMs !== null && ![leaderOf(overview), overview.seenBy].includes(node.node) && h('span', { class: 'soft under' }, `heard ${span(node.heardMs)} ago`)]),
+      cell: node => known(node.behind, behind => [behind === 0 ? 'none' : number(behind), node.heardMs !== null && ![leaderOf(overview), overview.seenBy].includes(node.node) && h('span', { class: 'soft under' }, `last seen ${span(node.heardMs)} ago`)]),
     },
-    { name: 'Load', kind: 'number', cell: node => known(node.load, load => [`${number(load)} %`, meter(load / 100, load >= 90 ? 'warn' : '')]) },
+    { name: 'CPU', kind: 'number', cell: node => known(node.load, load => [`${number(load)} %`, meter(load / 100, load >= 90 ? 'warn' : '')]) },
     {
-      name: 'Clients',
+      name: 'Connections',
       kind: 'number',
       cell: node => known(node.connections, open => [number(open), node.connectionsMax && meter(open / node.connectionsMax, open >= 0.9 * node.connectionsMax ? 'warn' : '')]),
     },
@@ -100,7 +100,7 @@ function nodeColumns(overview) {
 function acts(node, overview) {
   if (isMissing(node, overview) || node.state !== 'live') return null
   const mayLead = node.role === 'voter' && leaderOf(overview) !== null
-  return h('span', { class: 'acts' }, mayLead && button('Give the lead…', () => giveLead(node), 'quiet'), button('Drain…', () => drain(node), 'quiet'))
+  return h('span', { class: 'acts' }, mayLead && button('Make leader…', () => giveLead(node), 'quiet'), button('Drain…', () => drain(node), 'quiet'))
 }
 
 /** @param {Overview} overview */
@@ -111,14 +111,14 @@ function numbers({ players, rooms, queue, at }) {
   /** Where it leads, the number, what it counts, more of it, its line, and the least height of its plot. */
   /** @type {[string, string, string, string, (sample: import('./types.js').Sample) => number, number][]} */
   const tiles = [
-    ['#/players', number(players.connected), players.connected === 1 ? 'player here' : 'players here', players.disconnected ? `${number(players.disconnected)} more may come back` : '', sample => sample.players, 10],
-    ['#/rooms', number(rooms.active), rooms.active === 1 ? 'battle' : 'battles', rooms.waiting ? `${number(rooms.waiting)} about to begin` : '', sample => sample.rooms, 5],
-    ['#/queue', number(queue.size), 'in the queue', queue.size ? `${span(queue.averageWaitMs)} on average` : '', sample => sample.queue, 10],
-    ['#/history', answered ? span(answered) : '–', 'for an answer', '', sample => sample.answerMs, 50],
+    ['#/players', number(players.connected), players.connected === 1 ? 'player online' : 'players online', players.disconnected ? `${number(players.disconnected)} more may reconnect` : '', sample => sample.players, 10],
+    ['#/rooms', number(rooms.active), rooms.active === 1 ? 'battle' : 'battles', rooms.waiting ? `${number(rooms.waiting)} about to start` : '', sample => sample.rooms, 5],
+    ['#/queue', number(queue.size), 'in the queue', queue.size ? `${span(queue.averageWaitMs)} average wait` : '', sample => sample.queue, 10],
+    ['#/history', answered ? span(answered) : '–', 'response time', '', sample => sample.answerMs, 50],
   ]
   return h(
     'section',
-    { class: 'tiles', key: 'numbers', 'aria-label': 'How much goes on' },
+    { class: 'tiles', key: 'numbers', 'aria-label': 'Activity' },
     tiles.map(([href, value, what, more, of, least]) => {
       const line = points(past.samples, of, range)
       const highest = Math.max(...line.map(point => point.value ?? 0))
@@ -126,7 +126,7 @@ function numbers({ players, rooms, queue, at }) {
         'a',
         { class: 'tile card', href },
         h('p', null, h('b', null, value), ' ', what, h('span', { class: 'soft under' }, more)),
-        plot(line, { top: roundUp(Math.max(highest, least)), words: `in the last hour at most ${number(highest)}` }),
+        plot(line, { top: roundUp(Math.max(highest, least)), words: `peak in the last hour: ${number(highest)}` }),
       )
     }),
   )
@@ -139,7 +139,7 @@ const services = ({ services }) =>
   h(
     'section',
     { class: 'card', key: 'services' },
-    h('h2', null, 'Other services'),
+    h('h2', null, 'External services'),
     h('dl', null, services.map(({ name, state: is, text }) => h('div', { key: name }, h('dt', null, state(TONES[is], name)), h('dd', { class: 'soft' }, text)))),
   )
 
@@ -147,9 +147,9 @@ const latest = () =>
   h(
     'section',
     { class: 'card', key: 'latest' },
-    h('h2', null, 'Last changes'),
-    past.events.length === 0 ? h('p', { class: 'soft' }, 'Nothing has happened since this node started.') : happenings(past.events.slice(-LATEST)),
-    past.events.length > LATEST && h('a', { href: '#/history' }, 'All of the last 24 hours'),
+    h('h2', null, 'Recent events'),
+    past.events.length === 0 ? h('p', { class: 'soft' }, 'No events since this node started.') : happenings(past.events.slice(-LATEST)),
+    past.events.length > LATEST && h('a', { href: '#/history' }, 'All events of the last 24 hours'),
   )
 
 /** The newest first. @param {import('./types.js').Happening[]} events */

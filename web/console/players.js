@@ -21,18 +21,18 @@ export async function players(_, signal) {
     h('header', { class: 'head' }, h('h1', null, 'Players'), h('input', { type: 'search', value: search, placeholder: 'Search by name', 'aria-label': 'Search by name', oninput: searched })),
     found.length === 0
       ? asked
-        ? nothing(`Nobody’s name contains “${asked}”.`)
-        : nothing('Nobody is connected.')
+        ? nothing(`No player name contains “${asked}”.`)
+        : nothing('No players are connected.')
       : [
-          h('p', { class: 'soft' }, asked ? `${count(total, 'player')} found` : `${count(total, 'player')} connected`, total > found.length && `; these are ${number(found.length)} of them`, '.'),
+          h('p', { class: 'soft' }, asked ? `${count(total, 'player')} found` : `${count(total, 'player')} connected`, total > found.length && `; showing ${number(found.length)}`, '.'),
           table(
             'Players',
             [
               { name: 'Player', kind: 'first', cell: row => link(row.playerId, row.playerName) },
-              { name: 'State', kind: 'bare', cell: row => (row.isOnline ? state('good', 'connected') : state('off', 'away')) },
+              { name: 'State', kind: 'bare', cell: row => (row.isOnline ? state('good', 'connected') : state('off', 'disconnected')) },
               { name: 'Battles', kind: 'number', cell: row => row.battles !== null && number(row.battles) },
               { name: 'Won', kind: 'number', cell: row => row.wins !== null && number(row.wins) },
-              { name: 'Id', kind: 'wide', cell: row => h('code', { class: 'soft' }, row.playerId) },
+              { name: 'ID', kind: 'wide', cell: row => h('code', { class: 'soft' }, row.playerId) },
             ],
             found,
             row => row.playerId,
@@ -71,19 +71,19 @@ export async function player(id, signal) {
       h(
         'p',
         { class: 'buttons' },
-        sessions.length > 0 && [button('Tell this player…', () => announce(playerName || playerId, { player: playerId })), button('Disconnect…', () => kick(playerId, playerName), 'danger')],
+        sessions.length > 0 && [button('Announce to player…', () => announce(playerName || playerId, { player: playerId })), button('Disconnect…', () => kick(playerId, playerName), 'danger')],
         banned ? button('Lift the ban…', () => liftBan(playerId, playerName)) : button('Ban…', () => ban(playerId, playerName), 'danger'),
       ),
     h('h2', null, 'Sessions'),
     sessions.length === 0
-      ? nothing('No connection.')
+      ? nothing('No active sessions.')
       : table(
           'Sessions',
           [
             { name: 'Since', kind: 'first', cell: session => time(session.since) },
             { name: 'Node', kind: 'number', cell: session => session.node },
-            { name: 'From', cell: session => session.address },
-            { name: 'Proof', cell: session => (session.isProven ? 'token' : h('span', { class: 'soft' }, 'id only')) },
+            { name: 'IP address', cell: session => session.address },
+            { name: 'Authentication', cell: session => (session.isProven ? 'token' : h('span', { class: 'soft' }, 'ID only')) },
             { name: 'Session', kind: 'wide', cell: session => h('code', { class: 'soft' }, session.sessionId) },
           ],
           sessions,
@@ -94,9 +94,9 @@ export async function player(id, signal) {
       table(
         'Ratings',
         [
-          { name: 'Rules', kind: 'first', cell: rated => rated.ruleSetId },
+          { name: 'Rule set', kind: 'first', cell: rated => rated.ruleSetId },
           { name: 'Rating', kind: 'number', cell: rated => number(rated.rating) },
-          { name: 'Place', kind: 'number', cell: rated => number(rated.rank) },
+          { name: 'Rank', kind: 'number', cell: rated => number(rated.rank) },
           { name: 'Battles', kind: 'number', cell: rated => number(rated.battles) },
           { name: 'Won', kind: 'number', cell: rated => number(rated.wins) },
         ],
@@ -104,15 +104,15 @@ export async function player(id, signal) {
         rated => rated.ruleSetId,
       ),
     ],
-    h('h2', null, 'Last battles'),
+    h('h2', null, 'Recent battles'),
     battles.length === 0
       ? nothing('None yet.')
       : table(
-          'Last battles',
+          'Recent battles',
           [
-            { name: 'Against', kind: 'first', cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, h('bdi', null, battle.opponentName)) },
-            { name: 'Result', kind: 'bare', cell: battle => state(RESULTS[battle.result], battle.result === 'open' ? 'runs' : battle.result) },
-            { name: 'Began', kind: 'number', cell: battle => time(battle.startedAt) },
+            { name: 'Opponent', kind: 'first', cell: battle => h('a', { href: `#/battles/of/${battle.battleId}` }, h('bdi', null, battle.opponentName)) },
+            { name: 'Result', kind: 'bare', cell: battle => state(RESULTS[battle.result], battle.result === 'open' ? 'running' : battle.result) },
+            { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
           ],
           battles,
           battle => battle.battleId,
@@ -124,5 +124,5 @@ export async function player(id, signal) {
 function whereabouts({ roomId, ticket, sessions }) {
   if (roomId) return state('good', h('a', { href: `#/rooms/${roomId}` }, 'In a battle'))
   if (ticket) return state('note', h('a', { href: '#/queue' }, `In the queue for ${span(ticket.waitedMs)}`))
-  return sessions.length ? state('good', 'Connected') : state('off', 'Away')
+  return sessions.length ? state('good', 'Connected') : state('off', 'Disconnected')
 }

@@ -15,17 +15,17 @@ export async function queue(_, signal) {
   return () => [
     h('header', { class: 'head' }, h('h1', null, 'Queue')),
     tickets.length === 0
-      ? nothing('Nobody waits.', 'Players who look for an opponent show here until they are paired.')
+      ? nothing('The queue is empty.', 'Players who are looking for an opponent appear here until they are matched.')
       : [
-          h('p', { class: 'soft' }, `${count(total, 'player waits', 'players wait')}${total > tickets.length ? `; these are the oldest ${number(tickets.length)}` : ''}.`),
+          h('p', { class: 'soft' }, `${count(total, 'player is waiting', 'players are waiting')}${total > tickets.length ? `; showing the ${number(tickets.length)} who have waited longest` : ''}.`),
           table(
             'Queue',
             [
-              { name: 'Waits for', kind: 'first', cell: ticket => [h('b', null, span(ticket.waitedMs)), age(ticket.waitedMs)] },
+              { name: 'Wait time', kind: 'first', cell: ticket => [h('b', null, span(ticket.waitedMs)), age(ticket.waitedMs)] },
               { name: 'Player', cell: ticket => player(ticket.playerId, ticket.playerName) },
-              { name: 'Rules', cell: ticket => ticket.ruleSetId ?? h('span', { class: 'soft' }, '–') },
+              { name: 'Rule set', cell: ticket => ticket.ruleSetId ?? h('span', { class: 'soft' }, '–') },
               { name: 'Rating', kind: 'number', cell: ticket => ticket.rating !== null && number(ticket.rating) },
-              { name: 'Why', kind: 'wide', cell: ticket => state(ticket.state === 'suspended' ? 'warn' : 'off', ticket.why) },
+              { name: 'Reason', kind: 'wide', cell: ticket => state(ticket.state === 'suspended' ? 'warn' : 'off', ticket.why) },
               { name: 'Node', kind: 'number', cell: ticket => ticket.node ?? h('span', { class: 'soft' }, '–') },
             ],
             tickets,

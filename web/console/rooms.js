@@ -14,12 +14,12 @@ const PAGE = 50
 /** @type {[string, string][]} */
 const KINDS = [
   ['#/rooms', 'Running'],
-  ['#/ended', 'Just ended'],
+  ['#/ended', 'Recently ended'],
   ['#/battles', 'Reports'],
 ]
 
 /** @param {string} chosen */
-const top = chosen => h('header', { class: 'head' }, h('h1', null, 'Battles'), choice('Which battles', KINDS, chosen))
+const top = chosen => h('header', { class: 'head' }, h('h1', null, 'Battles'), choice('Battle filter', KINDS, chosen))
 
 /** @param {string} _ @param {AbortSignal} signal */
 export async function running(_, signal) {
@@ -30,17 +30,17 @@ export async function running(_, signal) {
   return () => [
     top('#/rooms'),
     rooms.length === 0
-      ? nothing('No battle runs.', 'A room opens when two players are paired.')
+      ? nothing('No battles are running.', 'A room opens when two players are matched.')
       : [
-          h('p', { class: 'soft' }, count(total, 'room'), total > rooms.length && `; these are ${rooms.length} of them`, inTrouble.length > 0 && `; ${count(inTrouble.length, 'waits', 'wait')} for a player`, '.'),
+          h('p', { class: 'soft' }, count(total, 'room'), total > rooms.length && `; showing ${rooms.length}`, inTrouble.length > 0 && `; ${count(inTrouble.length, 'is waiting', 'are waiting')} for a player`, '.'),
           table(
             'Running battles',
             [
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
               { name: 'State', kind: 'wide', cell: presence },
-              { name: 'Runs for', kind: 'number', cell: room => span(since(room.startedAt)) },
+              { name: 'Duration', kind: 'number', cell: room => span(since(room.startedAt)) },
               { name: 'Choices', kind: 'number', cell: room => number(room.inputs) },
-              { name: 'Home', kind: 'number', cell: room => `node ${room.home}` },
+              { name: 'Coordinator', kind: 'number', cell: room => `node ${room.home}` },
             ],
             [...inTrouble, ...rest],
             room => room.roomId,
@@ -56,15 +56,15 @@ export async function ended(_, signal) {
   return () => [
     top('#/ended'),
     rooms.length === 0
-      ? nothing('No battle has ended lately.', 'What is older stands in the reports.')
+      ? nothing('No battles have ended recently.', 'Older battles are listed under Reports.')
       : [
-          total > rooms.length && h('p', { class: 'soft' }, `${number(total)} rooms; these are ${rooms.length} of them.`),
+          total > rooms.length && h('p', { class: 'soft' }, `${number(total)} rooms; showing ${rooms.length}.`),
           table(
-            'Battles that have just ended',
+            'Recently ended battles',
             [
               { name: 'Players', kind: 'first', cell: room => h('a', { href: `#/rooms/${room.roomId}` }, versus(room.players)) },
-              { name: 'End', kind: 'wide', cell: room => outcome(room.players, room.end?.winner ?? null, room.end?.reason ?? null) },
-              { name: 'Began', kind: 'number', cell: room => time(room.startedAt) },
+              { name: 'Result', kind: 'wide', cell: room => outcome(room.players, room.end?.winner ?? null, room.end?.reason ?? null) },
+              { name: 'Started', kind: 'number', cell: room => time(room.startedAt) },
               { name: 'Choices', kind: 'number', cell: room => number(room.inputs) },
             ],
             rooms,
@@ -82,15 +82,15 @@ export async function reports(page, signal) {
   return () => [
     top('#/battles'),
     battles.length === 0
-      ? nothing('No reports.', 'Each battle leaves one, unless reports are switched off.')
+      ? nothing('No reports.', 'Each battle produces a report, unless reports are disabled.')
       : [
           table(
-            'Reports of battles',
+            'Battle reports',
             [
               { name: 'Players', kind: 'first', cell: battle => h('a', { href: battle.endedAt || !battle.roomId ? `#/battles/of/${battle.battleId}` : `#/rooms/${battle.roomId}` }, versus(battle.players)) },
-              { name: 'End', kind: 'wide', cell: battle => (battle.endedAt ? outcome(battle.players, battle.winner, battle.reason) : state('good', 'runs')) },
-              { name: 'Began', kind: 'number', cell: battle => time(battle.startedAt) },
-              { name: 'Took', kind: 'number', cell: battle => battle.seconds !== null && span(battle.seconds * 1000) },
+              { name: 'Result', kind: 'wide', cell: battle => (battle.endedAt ? outcome(battle.players, battle.winner, battle.reason) : state('good', 'running')) },
+              { name: 'Started', kind: 'number', cell: battle => time(battle.startedAt) },
+              { name: 'Duration', kind: 'number', cell: battle => battle.seconds !== null && span(battle.seconds * 1000) },
             ],
             battles,
             battle => battle.battleId,
@@ -118,32 +118,32 @@ const versus = players => players.map(({ playerId, playerName }, at) => [at > 0 
 /** Who is there. @param {Room} room */
 export function presence(room) {
   const away = room.players.filter(seat => seat.state !== 'here')
-  if (away.length === 0) return h('span', { class: 'soft' }, room.state === 'waiting' ? 'Both are about to begin' : 'Both are here')
+  if (away.length === 0) return h('span', { class: 'soft' }, room.state === 'waiting' ? 'About to start' : 'Both players connected')
   return away.map(seat =>
     state(
       'warn',
       h('bdi', null, seat.playerName),
-      seat.state === 'gone' ? ' has left' : ' lost the connection',
-      seat.graceMs !== null && `, ${span(seat.graceMs)} left to come back`,
+      seat.state === 'gone' ? ' has left' : ' is disconnected',
+      seat.graceMs !== null && `, ${span(seat.graceMs)} left to reconnect`,
     ),
   )
 }
 
 /** @type {Record<string, string>} */
 const REASONS = {
-  all_pet_fainted: 'all pets of a side fainted',
-  surrender: 'the other gave up or left',
-  timeout: 'the other’s time was up',
-  total_time_timeout: 'the other’s time was up',
-  aborted: 'it was given up',
-  abandoned: 'it was given up',
+  all_pet_fainted: 'all of one side’s pets fainted',
+  surrender: 'the opponent surrendered or left',
+  timeout: 'the opponent ran out of time',
+  total_time_timeout: 'the opponent ran out of time',
+  aborted: 'the battle was aborted',
+  abandoned: 'the battle was abandoned',
 }
 
 /** @param {{playerId: string, playerName: string}[]} players @param {string | null} winner @param {string | null} reason */
 export function outcome(players, winner, reason) {
   const why = REASONS[reason ?? ''] ?? reason ?? ''
   const name = players.find(player => player.playerId === winner)?.playerName
-  return winner ? [h('bdi', null, name ?? winner), ' won', why && h('span', { class: 'soft' }, `, ${why}`)] : ['Nobody won', why && h('span', { class: 'soft' }, `, ${why}`)]
+  return winner ? [h('bdi', null, name ?? winner), ' won', why && h('span', { class: 'soft' }, `, ${why}`)] : ['No winner', why && h('span', { class: 'soft' }, `, ${why}`)]
 }
 
 /** Links to both players. @param {{playerId: string, playerName: string}[]} players */

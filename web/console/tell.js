@@ -15,29 +15,29 @@ const QUIET = new Set(['RAGE_CHANGE', 'SKILL_USE_END', 'TURN_START', 'TURN_END']
 export const isQuiet = message => QUIET.has(message.type)
 
 /** @type {Record<string, string>} */
-const FAILURES = { no_rage: 'there is not enough rage', invalid_target: 'the target has fainted', faint: 'it has fainted' }
+const FAILURES = { no_rage: 'not enough rage', invalid_target: 'the target has fainted', faint: 'it has fainted' }
 
 /** @type {Record<string, string>} */
-const ENDS = { all_pet_fainted: 'all pets of the other side have fainted', surrender: 'the other gave up or left', total_time_timeout: 'the other’s time is up' }
+const ENDS = { all_pet_fainted: 'all of the opponent’s pets have fainted', surrender: 'the opponent surrendered or left', total_time_timeout: 'the opponent ran out of time' }
 
 /** @type {Record<string, (data: Record<string, any>, names: Names) => Child>} */
 const SENTENCES = {
-  BATTLE_START: () => 'The battle begins',
-  TURN_START: ({ turn }) => `Turn ${turn} is played`,
-  TURN_END: ({ turn }) => `Turn ${turn} is over`,
-  TURN_ACTION: () => 'Both choose',
-  FORCED_SWITCH: ({ player }, names) => [both(player, names), ' must send another pet'],
-  FAINT_SWITCH: ({ player }, names) => [names.player(player), ' may switch, for the knock-out'],
-  PET_SWITCH: ({ player, fromPet, toPet }, names) => [names.player(player), ' calls ', names.pet(fromPet), ' back and sends ', names.pet(toPet)],
+  BATTLE_START: () => 'The battle starts',
+  TURN_START: ({ turn }) => `Turn ${turn} starts`,
+  TURN_END: ({ turn }) => `Turn ${turn} ends`,
+  TURN_ACTION: () => 'Both players choose',
+  FORCED_SWITCH: ({ player }, names) => [both(player, names), ' must send out another pet'],
+  FAINT_SWITCH: ({ player }, names) => [names.player(player), ' may switch after the knockout'],
+  PET_SWITCH: ({ player, fromPet, toPet }, names) => [names.player(player), ' recalls ', names.pet(fromPet), ' and sends out ', names.pet(toPet)],
   PET_DEFEATED: ({ pet }, names) => [names.pet(pet), ' faints'],
   SKILL_USE: ({ user, baseSkill, rage }, names) => [names.pet(user), ' uses ', h('i', null, plain(String(baseSkill))), rage > 0 && h('span', { class: 'soft' }, ` for ${rage} rage`)],
   SKILL_USE_FAIL: ({ user, reason }, names) => [names.pet(user), ' can’t act: ', FAILURES[reason] ?? String(reason)],
   SKILL_MISS: ({ target }, names) => ['It misses ', names.pet(target)],
-  SKILL_USE_END: ({ user }, names) => [names.pet(user), ' is done'],
+  SKILL_USE_END: ({ user }, names) => [names.pet(user), ' finishes its move'],
   DAMAGE: ({ target, damage, currentHp, maxHp, isCrit, effectiveness }, names) => [
     names.pet(target),
-    ` loses ${damage}`,
-    h('span', { class: 'soft' }, `, ${currentHp} of ${maxHp} left`, isCrit && ', critical', effectiveness > 1 && ', very effective', effectiveness < 1 && ', hardly effective'),
+    ` loses ${damage} HP`,
+    h('span', { class: 'soft' }, `, ${currentHp} of ${maxHp} left`, isCrit && ', critical', effectiveness > 1 && ', very effective', effectiveness < 1 && ', not very effective'),
   ],
   RAGE_CHANGE: ({ player, before, after }, names) => [names.player(player), `: rage ${before} → ${after}`],
   BATTLE_END: ({ winner, reason }, names) => (winner ? [names.player(winner), ' wins: ', ENDS[reason] ?? String(reason)] : 'The battle ends without a winner'),

@@ -24,8 +24,8 @@ export async function ask(path, { body, signal } = {}) {
     status = response.status
     answer = await response.json()
   } catch {
-    throw new Error(status ? `Something else answers in its place (status ${status}).` : deadline.aborted ? 'It takes too long.' : 'There is no connection.')
+    throw new Error(status ? `Unexpected response, possibly from a proxy (HTTP ${status}).` : deadline.aborted ? 'The request timed out.' : 'The connection failed.')
   }
-  if (status >= 400) throw new Refusal(answer.error ?? `The server answers with status ${status}.`)
+  if (status >= 400) throw new Refusal(answer.error ?? `The server returned HTTP ${status}.`)
   return answer
 }

@@ -13,7 +13,7 @@ const LINES_MAX = 200
 /** What happened, in a line. @param {Step | undefined} step */
 export function tellStep(step) {
   if (!step || step.kind === 'start' || step.seat === null) return 'Start'
-  return `${nameOf(step.seat)}: ${step.kind === 'timeout' ? 'time is up' : label(step.choice ?? null)}`
+  return `${nameOf(step.seat)}: ${step.kind === 'timeout' ? 'timeout' : label(step.choice ?? null)}`
 }
 
 /** @param {(step: number) => void} look */

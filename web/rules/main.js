@@ -217,7 +217,7 @@ function bar({ pack, seed, teams, players, end, replayed }) {
     event.preventDefault()
     begin(String(new FormData(event.target).get('seed')).trim())
   }
-  const reloaded = app.reloaded && `Reloaded at ${clock(app.reloaded)}${replayed && replayed.steps > 1 ? `, ${count(replayed.steps - 1, 'step')} played again in ${span(replayed.ms)}` : ''}`
+  const reloaded = app.reloaded && `Reloaded at ${clock(app.reloaded)}${replayed && replayed.steps > 1 ? `, ${count(replayed.steps - 1, 'step')} replayed in ${span(replayed.ms)}` : ''}`
   return [
     h('h1', null, pack?.id ?? 'Rules', ' ', h('small', { class: 'soft', title: pack && `Digest ${pack.digest}, loaded in ${span(pack.loaded)}` }, pack?.version)),
     // It flashes each time.
@@ -225,7 +225,7 @@ function bar({ pack, seed, teams, players, end, replayed }) {
     h(
       'div',
       { class: 'buttons' },
-      app.running ? button('Stop', () => (app.running = false)) : [button('Random step', random, { key: 'R', off }), button('To the end', playToEnd, { key: 'E', off })],
+      app.running ? button('Stop', () => (app.running = false)) : [button('Random step', random, { key: 'R', off }), button('Play to end', playToEnd, { key: 'E', off })],
       button('New battle', () => begin(), { key: 'N', look: end ? 'first' : '' }),
     ),
     h(
@@ -237,11 +237,11 @@ function bar({ pack, seed, teams, players, end, replayed }) {
             'label',
             { key: `${seat} ${JSON.stringify(team)}` },
             h('span', null, name),
-            h('select', { title: 'For the next battle' }, teams.map((one, at) => h('option', { value: at, selected: same(one, team) }, short(label(one), 40)))),
+            h('select', { title: 'Team for the next battle' }, teams.map((one, at) => h('option', { value: at, selected: same(one, team) }, short(label(one), 40)))),
           ),
         ),
       h('label', { key: seed }, h('span', null, 'Seed'), h('input', { name: 'seed', value: seed, required: true, pattern: '\\s*[0-9a-fA-F]{32}\\s*', title: '32 hex digits', spellcheck: 'false', autocomplete: 'off' })),
-      h('button', { title: 'Begin anew with this seed' }, 'Same again'),
+      h('button', { title: 'Restart the battle with this seed' }, 'Restart'),
     ),
   ]
 }
@@ -257,9 +257,9 @@ function where() {
     'div',
     { id: 'where' },
     h('span', null, h('b', null, tellStep(scene?.steps[step])), outcome),
-    at !== null && [button('Play on from here', playOn, { key: 'Enter', look: 'quiet' }), button('To the last step', () => look(Number.POSITIVE_INFINITY), { key: 'Esc', look: 'quiet' })],
-    at === null && by === 'rules' && h('span', { class: 'soft' }, 'Marked is what the new rules show differently'),
-    at === null && dropped && dropped.steps.length > 0 && dropped.number === scene?.number && [h('span', { class: 'soft' }, dropped.setup ? `A new battle has begun; the one before had ${count(dropped.steps.length, 'step')}` : `${count(dropped.steps.length, 'later step')} given up`), button('Bring back', bringBack, { look: 'quiet' })],
+    at !== null && [button('Continue from here', playOn, { key: 'Enter', look: 'quiet' }), button('Go to last step', () => look(Number.POSITIVE_INFINITY), { key: 'Esc', look: 'quiet' })],
+    at === null && by === 'rules' && h('span', { class: 'soft' }, 'Highlights show what the reloaded rules changed'),
+    at === null && dropped && dropped.steps.length > 0 && dropped.number === scene?.number && [h('span', { class: 'soft' }, dropped.setup ? `A new battle has started; the previous one had ${count(dropped.steps.length, 'step')}` : `${count(dropped.steps.length, 'later step')} discarded`), button('Restore', bringBack, { look: 'quiet' })],
   )
 }
 
@@ -276,14 +276,14 @@ function battle() {
   }
   return [
     h('nav', { key: 'history', 'aria-label': 'Steps' }, timeline(look), where()),
-    lines.length > 0 && h('div', { key: 'console', class: 'console card', tabindex: 0, role: 'region', 'aria-label': 'Console of the rules' }, lines),
+    lines.length > 0 && h('div', { key: 'console', class: 'console card', tabindex: 0, role: 'region', 'aria-label': 'Console output of the rules' }, lines),
     why && h('div', { key: 'unseen', class: 'notice card warn' }, h('p', null, why)),
     moment && h('div', { key: 'seats', id: 'seats' }, player(0, { choose, timeout }), player(1, { choose, timeout })),
     moment &&
       h(
         'section',
         { key: 'report', id: 'report', class: 'card' },
-        h('h2', null, h('button', { type: 'button', class: 'fold', 'aria-expanded': String(isOpen), onclick: fold }, 'What the report sees')),
+        h('h2', null, h('button', { type: 'button', class: 'fold', 'aria-expanded': String(isOpen), onclick: fold }, 'Report view')),
         isOpen && tree('report', moment.report, before ? before.report : moment.report),
       ),
   ]
@@ -296,7 +296,7 @@ function redraw() {
   show(place('main'), scene && scene.steps.length > 0 && battle())
   place('main').classList.toggle('old', lost !== null)
   const name = scene?.pack?.id ?? 'Rules'
-  if (lost !== null) sign(`No answer – ${name}`, 'bad')
+  if (lost !== null) sign(`No response – ${name}`, 'bad')
   else if (scene?.fault) sign(`${short(scene.fault.message, 60)} – ${name}`, 'bad')
   else sign(name, 'good')
   if (!scene) return

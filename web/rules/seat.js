@@ -42,11 +42,11 @@ export function player(seat, act) {
       null,
       h('h2', { id: `name-${seat}` }, nameOf(seat)),
       h('span', { class: 'stand' }, stand(seat)),
-      isAsked && app.at === null && h('button', { type: 'button', class: 'quiet', title: 'Go on as if this player had not chosen in time', onclick: () => act.timeout(seat) }, 'Time is up'),
+      isAsked && app.at === null && h('button', { type: 'button', class: 'quiet', title: 'Continue as if this player had run out of time', onclick: () => act.timeout(seat) }, 'Time out'),
     ),
     h('div', { class: 'choices', role: 'group', 'aria-label': `Choices of ${nameOf(seat)}` }, moment && choices(seat, act.choose)),
     h('div', { class: 'told', tabindex: 0, role: 'region', 'aria-label': `Messages to ${nameOf(seat)}` }, messages(seat)),
-    moment ? h('div', { class: 'view', role: 'region', 'aria-label': `What ${nameOf(seat)} sees` }, tree(`seat-${seat}`, moment.seats[seat].view, before(seat, moment.seats[seat].view))) : h('div'),
+    moment ? h('div', { class: 'view', role: 'region', 'aria-label': `View of ${nameOf(seat)}` }, tree(`seat-${seat}`, moment.seats[seat].view, before(seat, moment.seats[seat].view))) : h('div'),
   )
 }
 
@@ -62,7 +62,7 @@ function stand(seat) {
   if (!moment) return ''
   const { end, seats } = moment
   if (end) return end.winner === null ? 'draw' : end.winner === seat ? 'has won' : 'has lost'
-  return seats[seat].choices.length > 0 ? 'is asked' : 'waits'
+  return seats[seat].choices.length > 0 ? 'is choosing' : 'is waiting'
 }
 
 /** @param {Seat} seat @param {(seat: Seat, choice: Json) => void} choose @returns {Child} */
@@ -83,13 +83,13 @@ function choices(seat, choose) {
         const digit = hasKeys && at < 10 ? String((at + 1) % 10) : null
         return h(
           'button',
-          { type: 'button', class: isTaken(choice) ? 'taken' : '', title: isTaken(choice) ? 'This was chosen' : JSON.stringify(choice), 'aria-keyshortcuts': digit, onclick: () => choose(seat, choice) },
+          { type: 'button', class: isTaken(choice) ? 'taken' : '', title: isTaken(choice) ? 'Chosen at this step' : JSON.stringify(choice), 'aria-keyshortcuts': digit, onclick: () => choose(seat, choice) },
           digit !== null && h('kbd', { 'aria-hidden': true }, digit),
           short(text, 140),
         )
       }),
       found.length > CHOICES_MAX && h('span', { class: 'soft small' }, `and ${found.length - CHOICES_MAX} more`),
-      found.length === 0 && h('span', { class: 'soft small' }, 'No choice has these words.'),
+      found.length === 0 && h('span', { class: 'soft small' }, 'No matching choices.'),
     ),
   ]
 }
@@ -111,7 +111,7 @@ function filter(seat, all, found, choose) {
   return h(
     'label',
     { key: `filter-${app.turn}`, class: 'filter' },
-    h('input', { type: 'search', placeholder: `Find among ${all} choices`, 'aria-label': `Find a choice of ${nameOf(seat)}`, 'aria-keyshortcuts': '/', autocomplete: 'off', oninput, onkeydown }),
+    h('input', { type: 'search', placeholder: `Search ${all} choices`, 'aria-label': `Search the choices of ${nameOf(seat)}`, 'aria-keyshortcuts': '/', autocomplete: 'off', oninput, onkeydown }),
     h('span', { class: 'soft small', role: 'status' }, found < all && count(found, 'choice')),
   )
 }
@@ -131,7 +131,7 @@ function messages(seat) {
         h('div', null, told.map(({ type, data }, at) => message(type, data, `told-${seat}.${number}.${at}`))),
       ),
     ),
-    telling.length > TELLING_MAX && h('p', { class: 'soft small' }, 'Earlier ones are not shown.'),
+    telling.length > TELLING_MAX && h('p', { class: 'soft small' }, 'Earlier messages are not shown.'),
   ]
 }
 

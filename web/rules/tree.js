@@ -110,7 +110,7 @@ function body(value, before, path) {
   const old = partners(value, before)
   const shown = cut(value, path)
   const lost = Array.isArray(before) ? before.length - old.filter(thing => thing !== undefined).length : 0
-  const rest = [more(value.length, path), lost > 0 && h('p', { class: 'lost' }, h('del', null, `${lost} gone`))]
+  const rest = [more(value.length, path), lost > 0 && h('p', { class: 'lost' }, h('del', null, `${lost} removed`))]
   if (isBoard(value)) return [board(shown, old), rest]
   const columns = columnsOf(value)
   if (columns === null) return [shown.map((part, at) => row(String(at), part, old[at], `${path}.${at}`)), rest]
