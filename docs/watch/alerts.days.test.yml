@@ -1,10 +1,10 @@
-# As alerts.test.yml, for alerts that take days to fire. At its pace all rules would be evaluated 9,000 times.
+# Tests for alerts that take days to fire. At the interval of alerts.test.yml, every rule would be evaluated 9,000 times.
 
 rule_files: [alerts.yml]
 evaluation_interval: 1h
 
 tests:
-  - name: nobody has made a backup for two days
+  - name: no backup for two days
     interval: 1h
     input_series:
       - { series: 'serverv2_last_backup_timestamp_seconds{instance_id="game1"}', values: "0x80" }

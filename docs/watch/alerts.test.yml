@@ -1,7 +1,7 @@
-# When each alert fires, and when it doesn't: `promtool test rules docs/watch/alerts.test.yml`.
+# Tests when each alert fires and when it does not. Run `promtool test rules docs/watch/alerts.test.yml`.
 #
-# Where an alert is about one node, game1 is sound and game2 is not: only game2 may be in the result. Where it is about
-# the whole cluster, all is well for the first ten minutes.
+# For per-node alerts, game1 is healthy and game2 is not, so only game2 may be in the result. For cluster-wide alerts,
+# the cluster is healthy for the first ten minutes.
 
 rule_files: [alerts.yml]
 evaluation_interval: 30s
@@ -17,7 +17,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{instance="game2:8102"}', value: 1 }]
 
-  - name: a node waits for something
+  - name: a node is not ready
     interval: 15s
     input_series:
       - { series: 'serverv2_ready{instance_id="game1"}', values: "1x40" }
@@ -39,7 +39,7 @@ tests:
         eval_time: 12m
         exp_samples: [{ labels: "{}", value: 1 }]
 
-  - name: nodes that start and find no majority say nothing about a leader
+  - name: nodes that start without a quorum export no leader metric
     interval: 15s
     input_series:
       - { series: 'serverv2_ready{instance_id="game1"}', values: "0x40" }
@@ -62,7 +62,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: "{}", value: 1 }]
 
-  - name: one of five nodes is lost, and another one may go
+  - name: one of five nodes is lost, and quorum is not at risk
     interval: 15s
     input_series:
       - { series: 'serverv2_ready{instance_id="game1"}', values: "1x40" }
@@ -74,7 +74,7 @@ tests:
       - expr: count(ALERTS{alertname="QuorumIsAtRisk"})
         eval_time: 5m
 
-  - name: a node alone has nobody to lose
+  - name: a single node does not count as a quorum at risk
     interval: 15s
     input_series:
       - { series: 'serverv2_ready{instance_id="game1"}', values: "1x40" }
@@ -93,7 +93,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: a node applies less than the cluster decides
+  - name: a node applies entries more slowly than the cluster commits them
     interval: 15s
     input_series:
       - { series: 'serverv2_raft_index{instance_id="game1", upto="committed"}', values: "1000+1000x40" }
@@ -105,7 +105,7 @@ tests:
         eval_time: 10m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: one request of twenty is not decided
+  - name: one request in twenty is not committed in time
     interval: 15s
     input_series:
       - { series: 'serverv2_raft_proposals_total{instance_id="game1", outcome="acknowledged"}', values: "0+1000x80" }
@@ -117,7 +117,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: answers take two seconds
+  - name: responses take two seconds
     interval: 15s
     input_series:
       - { series: 'serverv2_raft_proposal_duration_seconds_bucket{instance_id="game1", le="0.1"}', values: "0+100x80" }
@@ -145,7 +145,7 @@ tests:
         eval_time: 20m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: players come back and no session can be opened
+  - name: players reconnect and no session can be opened
     interval: 15s
     input_series:
       - { series: 'serverv2_handshakes_refused_total{instance_id="game1", reason="AUTHENTICATION_ERROR"}', values: "0x40" }
@@ -158,7 +158,7 @@ tests:
         eval_time: 6m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: the queue moves, and then it doesn't
+  - name: matchmaking stalls
     interval: 15s
     input_series:
       - { series: 'serverv2_cluster_queue_size{instance_id="game1"}', values: "40x80" }
@@ -170,7 +170,7 @@ tests:
         eval_time: 15m
         exp_samples: [{ labels: "{}", value: 1 }]
 
-  - name: a node is nearly full
+  - name: a node is near its connection limit
     interval: 15s
     input_series:
       - { series: 'serverv2_connections{instance_id="game1"}', values: "17000x40" }
@@ -182,7 +182,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: a node has nearly all files open
+  - name: a node is near its open file limit
     interval: 15s
     input_series:
       - { series: 'process_open_fds{job="serverv2", instance_id="game1"}', values: "900x40" }
@@ -194,7 +194,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: a battle is computed again
+  - name: a battle replica is rebuilt
     interval: 15s
     input_series:
       - { series: 'serverv2_battle_replica_faults_total{instance_id="game1", fault="rebuilt"}', values: "1x40" }
@@ -204,7 +204,7 @@ tests:
         eval_time: 8m
         exp_samples: [{ labels: '{instance_id="game2", fault="rebuilt"}', value: 1 }]
 
-  - name: the database is away from one node
+  - name: the database is unreachable from one node
     interval: 15s
     input_series:
       - { series: 'serverv2_database_away{instance_id="game1"}', values: "0x40" }
@@ -214,7 +214,7 @@ tests:
         eval_time: 5m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: reports are written, and then they aren't
+  - name: reports stop being written
     interval: 15s
     input_series:
       - { series: 'serverv2_cluster_battle_reports_pending{instance_id="game1"}', values: "20x40 1001+10x80" }
@@ -225,7 +225,7 @@ tests:
         eval_time: 25m
         exp_samples: [{ labels: "{}", value: 1 }]
 
-  - name: Redis is away from one node, and full for another
+  - name: Redis is unreachable from one node and rejects writes from another
     interval: 15s
     input_series:
       - { series: 'serverv2_redis_away{instance_id="game1"}', values: "0x40" }
@@ -251,7 +251,7 @@ tests:
         eval_time: 8m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: a log has no reader
+  - name: a node drops log lines
     interval: 15s
     input_series:
       - { series: 'serverv2_log_lines_dropped_total{instance_id="game1"}', values: "7x40" }
@@ -261,7 +261,7 @@ tests:
         eval_time: 8m
         exp_samples: [{ labels: '{instance_id="game2"}', value: 1 }]
 
-  - name: players come back, and then they don't
+  - name: players stop reconnecting
     interval: 15s
     input_series:
       - { series: 'serverv2_battle_returns_total{instance_id="game1", outcome="back"}', values: "0+1x80 80x160" }

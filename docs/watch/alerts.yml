@@ -1,7 +1,7 @@
-# Alerts for one cluster. For several, give each a label of its own and aggregate by it.
+# Alerts for one cluster. To monitor several, add a cluster label and aggregate by it.
 #
-# `page` is for what players notice or are about to notice, `ticket` can wait until morning. `look` says where to read
-# on: each alert has its row there. alerts.test.yml shows when each one fires.
+# Severity `page` means that players are affected or soon will be; `ticket` can wait until morning. The `look`
+# annotation links to the alert's runbook entry. alerts.test.yml shows when each alert fires.
 
 groups:
   - name: cluster
@@ -11,8 +11,8 @@ groups:
         for: 1m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Its players have moved to other nodes. Start it again, or look at its machine and the network."
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "Its players have moved to other nodes. If its process is not running, start it. Otherwise, check its host and the network."
           look: docs/troubleshooting.md#nodeisgone
 
       - alert: NodeIsNotReady
@@ -20,18 +20,18 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance_id }} takes no players"
-          description: "Players who ask this node are sent away. GET /ready there says what it waits for."
+          summary: "{{ $labels.instance_id }} is not ready"
+          description: "The node is rejecting players. Send GET /ready to it to see what it is waiting for."
           look: docs/troubleshooting.md#nodeisnotready
 
       - alert: ClusterHasNoLeader
-        # Nodes that have not found their cluster yet say nothing about a leader.
+        # Nodes that have not joined their cluster yet do not export this metric.
         expr: (max(serverv2_raft_has_leader) or vector(0)) == 0
         for: 30s
         labels: { severity: page }
         annotations:
-          summary: "No node leads"
-          description: "Battles stand still and nobody gets in. Start the nodes that are missing: most of them must be there."
+          summary: "The cluster has no leader"
+          description: "Battles are paused and players cannot connect. Start the nodes that are down: an election needs a majority of the voters."
           look: docs/troubleshooting.md#clusterhasnoleader
 
       - alert: QuorumIsAtRisk
@@ -41,20 +41,20 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "One more node lost, and all battles stand still"
-          description: "Players notice nothing yet. Only {{ $value }} nodes are ready: bring the others back, and restart none of these."
+          summary: "The cluster will lose quorum if one more node fails"
+          description: "Only {{ $value }} nodes are ready. Players are not affected yet. Bring the missing nodes back. Do not restart or drain any ready node until they are back."
           look: docs/troubleshooting.md#quorumisatrisk
 
       - alert: LeadersChangeOften
         expr: increase(serverv2_raft_elections_total[15m]) > 6
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance_id }} has seen many elections"
-          description: "Turns hang for a moment at each one. Look at the network between the nodes, their processors and disks."
+          summary: "{{ $labels.instance_id }} reports frequent leader elections"
+          description: "Each election pauses battles briefly. Check for packet loss between the nodes, high CPU load and slow disks."
           look: docs/troubleshooting.md#leaderschangeoften
 
       - alert: NodeIsBehind
-        # It has not applied what the cluster had decided a minute ago.
+        # The node has not applied entries that were committed a minute ago.
         expr: |
           serverv2_raft_index{upto="applied"}
             < on () group_left () max(serverv2_raft_index{upto="committed"} offset 1m)
@@ -62,7 +62,7 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance_id }} is more than a minute behind the cluster"
-          description: "Its players see old states, and it can't replace a lost node. Look at its disk, its processor and its network."
+          description: "Its players see stale state, and it cannot replace a failed node. Check its disk, CPU and network."
           look: docs/troubleshooting.md#nodeisbehind
 
   - name: log
@@ -74,8 +74,8 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value | humanizePercentage }} of what players do through {{ $labels.instance_id }} is not decided in time"
-          description: "Players get errors and try again. See whether a node leads, and look for a slow disk."
+          summary: "{{ $value | humanizePercentage }} of player requests on {{ $labels.instance_id }} are not committed in time"
+          description: "Players get errors and retry. Check that the cluster has a leader, then check for slow disks."
           look: docs/troubleshooting.md#requestsarenotdecided
 
       - alert: AnswersAreSlow
@@ -85,8 +85,8 @@ groups:
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "1 % of the answers of {{ $labels.instance_id }} take {{ $value | humanizeDuration }} or more"
-          description: "Players wait after each turn. Each turn has to be on the disks of most nodes: look at these and at the network."
+          summary: "p99 response time on {{ $labels.instance_id }} is {{ $value | humanizeDuration }}"
+          description: "Players wait after each turn, because a majority of the voters must write it to disk. Check the nodes' disks and the network."
           look: docs/troubleshooting.md#answersareslow
 
       - alert: DiskIsSlow
@@ -96,8 +96,8 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "The disk of {{ $labels.instance_id }} needs {{ $value | humanizeDuration }} to sync"
-          description: "If most nodes have such disks, every turn waits for them. Find out who else uses the disk, or move the data folder."
+          summary: "p99 disk sync time on {{ $labels.instance_id }} is {{ $value | humanizeDuration }}"
+          description: "If a majority of the voters have slow disks, every turn is delayed. Check what else is using the disk, or move the data directory to a faster one."
           look: docs/troubleshooting.md#diskisslow
 
   - name: players
@@ -108,8 +108,8 @@ groups:
             + sum by (instance_id) (increase(serverv2_sockets_cut_total{reason="no_session"}[5m])) > 20
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance_id }} can't let players in, or back into their battles"
-          description: "Players see that they can't connect. See whether a node leads, whether the database answers, and whether the node is full."
+          summary: "{{ $labels.instance_id }} is failing to accept connecting or reconnecting players"
+          description: "Players cannot connect. Check that the cluster has a leader, that the database is reachable, and that the node is below its connection limit."
           look: docs/troubleshooting.md#playersarenotletin
 
       - alert: PlayersAreNotPaired
@@ -117,8 +117,8 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $value }} players wait in the queue, and no battle begins"
-          description: "Players wait for an opponent in vain. See whether a node leads and whether a pack is active."
+          summary: "{{ $value }} queued players are not being matched"
+          description: "The average wait is over a minute. Check that the cluster has a leader and that a pack is active."
           look: docs/troubleshooting.md#playersarenotpaired
 
       - alert: ConnectionsRunOut
@@ -126,8 +126,8 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance_id }} has {{ $value | humanizePercentage }} of the connections that it may have"
-          description: "It will soon refuse players. Add a node, or raise CONNECTIONS_MAX."
+          summary: "{{ $labels.instance_id }} is at {{ $value | humanizePercentage }} of its connection limit"
+          description: "It will soon refuse new connections. Add a node, or raise CONNECTIONS_MAX."
           look: docs/troubleshooting.md#connectionsrunout
 
       - alert: FilesRunOut
@@ -135,16 +135,16 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance_id }} has nearly as many open files as it may have"
-          description: "It will soon refuse players. Raise the hard limit of open files and restart the node."
+          summary: "{{ $labels.instance_id }} is near its open file limit"
+          description: "It will soon refuse new connections. Raise the hard limit on open files, then restart the node."
           look: docs/troubleshooting.md#filesrunout
 
       - alert: BattleRulesFail
         expr: increase(serverv2_battle_replica_faults_total[1h]) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "A battle went wrong at {{ $labels.instance_id }} ({{ $labels.fault }})"
-          description: "Most often players notice nothing; with given_up, their battle ended without a winner. The log of the node names the room."
+          summary: "A battle replica failed on {{ $labels.instance_id }} ({{ $labels.fault }})"
+          description: "Players are usually not affected, but given_up means that their battle ended without a winner. Find the room in the node's logs."
           look: docs/troubleshooting.md#battlerulesfail
 
   - name: neighbours
@@ -154,8 +154,8 @@ groups:
         for: 2m
         labels: { severity: page }
         annotations:
-          summary: "{{ $labels.instance_id }} can't reach the database"
-          description: "Players can't log in or register there; battles go on. Bring the database back: the node notices by itself."
+          summary: "{{ $labels.instance_id }} cannot reach the database"
+          description: "Players cannot log in or register on this node. Battles continue. Check that the database is running and reachable. The node reconnects automatically."
           look: docs/troubleshooting.md#databaseisaway
 
       - alert: ReportsPileUp
@@ -163,8 +163,8 @@ groups:
         for: 10m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $value }} ended battles wait for their reports"
-          description: "Players don't find their last battles. From 50,000 on, new reports have no messages. Look at the database."
+          summary: "{{ $value }} battle reports are pending"
+          description: "Players cannot see their recent battles. Once 50,000 are pending, new reports are stored without messages. Check the database."
           look: docs/troubleshooting.md#reportspileup
 
       - alert: RedisIsAway
@@ -172,8 +172,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance_id }} can't write to Redis"
-          description: "Players notice nothing; other services see old data. Bring Redis back, or make room in it."
+          summary: "{{ $labels.instance_id }} cannot write to Redis"
+          description: "Other services read stale data. Players are not affected. Check that Redis is running, is reachable and has free memory."
           look: docs/troubleshooting.md#redisisaway
 
       - alert: MirrorIsBehind
@@ -181,36 +181,36 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "What other services read in Redis is {{ $value | humanizeDuration }} old"
-          description: "Players notice nothing. Redis or the way to it is too slow for what the cluster writes."
+          summary: "The Redis mirror is {{ $value | humanizeDuration }} behind"
+          description: "Other services read stale data. Players are not affected. Check the load on Redis and the network to it: it is not keeping up with the cluster's writes."
           look: docs/troubleshooting.md#mirrorisbehind
 
       - alert: LogLinesAreLost
         expr: increase(serverv2_log_lines_dropped_total[15m]) > 0
         labels: { severity: ticket }
         annotations:
-          summary: "Lines of the log of {{ $labels.instance_id }} are lost"
-          description: "Players notice nothing. Whoever reads the log is too slow or gone, or a disk is full."
+          summary: "{{ $labels.instance_id }} is dropping log lines"
+          description: "Players are not affected. Check whether the log collector is slow or down, and whether a disk is full."
           look: docs/troubleshooting.md#loglinesarelost
 
       - alert: PlayersDoNotComeBack
-        # Some always go for good; this is more than that.
+        # Some players never reconnect; the threshold allows for them.
         expr: |
           sum(increase(serverv2_battle_returns_total{outcome="too_late"}[15m]))
             > 10 + sum(increase(serverv2_battle_returns_total{outcome="back"}[15m]))
         for: 5m
         labels: { severity: page }
         annotations:
-          summary: "Most players who lose their connection lose their battles, too"
-          description: "They don't come back within the grace period. Can they reach the other nodes?"
+          summary: "Most disconnected players are not reconnecting in time"
+          description: "They lose their battles when the grace period expires. Check that clients can reach the other nodes."
           look: docs/troubleshooting.md#playersdonotcomeback
 
       - alert: BackupIsOld
-        # A cluster that never had one counts, too.
+        # Also fires for a cluster that has never been backed up.
         expr: (max(serverv2_last_backup_timestamp_seconds) or vector(0)) < time() - 2 * 86400
         for: 1d
         labels: { severity: ticket }
         annotations:
           summary: "The last backup is older than two days, or there is none"
-          description: "A cluster survives its nodes, but no mistake of an operator. Look at the job that runs serverv2 backup."
+          description: "Replication protects against node failures, but not against operator mistakes. Check the job that runs serverv2 backup."
           look: docs/troubleshooting.md#backupisold

@@ -1,4 +1,4 @@
-# What Prometheus asks, for `docker compose --profile watch up`. Elsewhere, put your nodes' addresses into `targets`.
+# Prometheus configuration for `docker compose --profile watch up`. For other deployments, list your nodes in `targets`.
 
 global:
   scrape_interval: 15s
@@ -6,14 +6,14 @@ global:
 
 rule_files: [alerts.yml]
 
-# Alerts are only shown until they are sent somewhere. With an Alertmanager of yours:
+# Without an Alertmanager, alerts are displayed but not sent. To use yours:
 #
 # alerting:
 #   alertmanagers:
 #     - static_configs: [{ targets: ["alertmanager:9093"] }]
 
 scrape_configs:
-  # The rules ask for this name.
+  # The alert rules select this job name.
   - job_name: serverv2
     static_configs:
       - targets: ["game1:8102", "game2:8102", "game3:8102"]

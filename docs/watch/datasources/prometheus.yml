@@ -7,5 +7,5 @@ datasources:
     url: http://prometheus:9090
     isDefault: true
     jsonData:
-      # As in prometheus.yml: Grafana chooses the width of its rates by it.
+      # Must match `scrape_interval` in prometheus.yml: Grafana derives `$__rate_interval` from it.
       timeInterval: 15s
