@@ -1,22 +1,23 @@
 /**
- * What a game's rules are to ServerV2: an object with these functions, exported by one file of JavaScript.
+ * The API that a game's rules implement for ServerV2: an object with these functions, exported by one JavaScript file.
  *
- * Rules know nothing of sockets, clocks or crashes. They keep their state as plain JSON, say what may be chosen, and
- * change the state when somebody has chosen. `Math.random`, `Date` and `crypto` may be used: every node draws the same.
+ * Rules do not deal with sockets, clocks or crashes. They keep their state as plain JSON, list the available choices,
+ * and update the state when a player chooses. `Math.random`, `Date` and `crypto` are safe to use: they return the same
+ * values on every node.
  */
 
-/** A player's place: 0 is who queued first. */
+/** A player's index in a battle. Seat 0 is the player who queued first. */
 export type Seat = 0 | 1;
 
-/** Who looks: a player, somebody who only watches, or the report after the battle, to which nothing is hidden. */
+/** The recipient of a view: a player, a spectator, or the battle report, from which nothing is hidden. */
 export type Viewer = Seat | 'spectator' | 'report';
 
-/** A player when the battle begins. */
+/** A player at the start of a battle. */
 export interface Player<Team = null> {
-  /** The account's id. */
+  /** The account's ID. */
   id: string;
   name: string;
-  /** What the player queued with, after `checkTeam` had nothing against it. */
+  /** The team that the player queued with, as accepted by `checkTeam`. */
   team: Team;
 }
 
@@ -27,26 +28,26 @@ export interface RuleSet {
   settings: Record<string, unknown>;
 }
 
-/** Why a player lost without the rules deciding it. */
+/** The reason for a loss that the rules did not decide. */
 export type LeaveReason = 'surrender' | 'total_time_timeout' | 'disconnect';
 
 /** Sets the value at a path of keys and indexes in a view. `undefined` removes it. */
 export type Change = [path: (string | number)[], value: unknown];
 
-/** A message as `changes` gets it. */
+/** A message, as passed to `changes`. */
 export type Message<Messages> = { [Type in keyof Messages]: { type: Type; data: Messages[Type] } }[keyof Messages];
 
-/** How a battle ended. */
+/** The result of a battle. */
 export interface End {
-  /** Nobody: a draw. */
+  /** The winner's seat, or `null` for a draw. */
   winner: Seat | null;
-  /** In a word, for clients and reports; `finished` if there is none. */
+  /** A one-word reason, for clients and reports. Defaults to `finished`. */
   reason?: string;
 }
 
 /**
- * Tells one player, or everybody, that something happened. `Messages` maps each type to its data. It works until the
- * promises that the call has begun are done, too.
+ * Sends a message to one player or to all viewers. `Messages` maps each message type to its data. The function remains
+ * usable until the promises started by the current call have settled.
  */
 export type Tell<Messages> = <Type extends keyof Messages & string>(
   to: Seat | 'all',
@@ -54,64 +55,64 @@ export type Tell<Messages> = <Type extends keyof Messages & string>(
   data: Messages[Type],
 ) => void;
 
-/** The rules of a game for two. */
+/** The rules of a two-player game. */
 export interface Rules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null> {
-  /** Begins a battle. */
+  /** Starts a battle and returns its initial state. */
   start(players: [Player<Team>, Player<Team>], tell: Tell<Messages>, ruleSet: RuleSet): State;
 
-  /** All that this player may choose now; none: it is not his turn. Only what stands here reaches `choose`. */
+  /** Returns the player's current choices, or none if it is not their turn. Only these choices reach `choose`. */
   choices(state: State, seat: Seat): Choice[];
 
-  /** A player has chosen: change the state, and tell what happened. */
+  /** Applies a player's choice: mutate the state, and send messages with `tell`. */
   choose(state: State, seat: Seat, choice: Choice, tell: Tell<Messages>): void;
 
-  /** How the battle ended; nothing while it goes on. */
+  /** Returns the result of the battle, or nothing while it is in progress. */
   end(state: State): End | false | null | undefined;
 
-  /** What this viewer may know of the state. Without it everybody sees everything. */
+  /** Returns the part of the state that the viewer may see. If omitted, every viewer sees the whole state. */
   view?(state: State, viewer: Viewer): View;
 
   /**
-   * How a message changes the view of a viewer who gets it: not at all (nothing or `false`), so much that a whole view
-   * should be taken now (`true`), or by these changes. Called inside `tell`. Defining it implies `views: 'message'`.
+   * Returns the effect of a message on a recipient's view: nothing or `false` for no change, `true` to compute the whole
+   * view now, or a list of changes. Called inside `tell`. Defining it implies `views: 'message'`.
    */
   changes?(state: State, viewer: Viewer, message: Message<Messages>): Change[] | boolean | null | undefined;
 
-  /** The state as plain JSON, for a checkpoint; nothing if it can't be saved now. Must not change it. Needs `load`. */
+  /** Returns the state as plain JSON for a checkpoint, or nothing if it can't be saved now. Must not mutate it. Requires `load`. */
   save?(state: State): unknown;
 
-  /** The state again, from what `save` returned. Messages sent while it runs are dropped. */
+  /** Restores the state from the result of `save`. Messages sent while it runs are dropped. */
   load?(saved: unknown, tell: Tell<Messages>): State;
 
-  /** A player's time is up. Without it the first of his choices is taken. */
+  /** Called when a player runs out of time. If omitted, the player's first choice is played. */
   timeout?(state: State, seat: Seat, tell: Tell<Messages>): void;
 
-  /** A player is gone for good and has lost. Only for rules that tell the end themselves, or want to say more. */
+  /** Called when a player has left permanently and lost. Needed only to send `BATTLE_END` or other messages from the rules. */
   leave?(state: State, seat: Seat, tell: Tell<Messages>, reason: LeaveReason): void;
 
-  /** What is wrong with a team that somebody wants to queue with; nothing if it may play. */
+  /** Validates a team before a player queues with it. Returns the problems, or nothing if the team is valid. */
   checkTeam?(team: unknown, ruleSet: RuleSet): string | string[] | boolean | null | undefined;
 
-  /** Ready-made teams: for tests, for the page on which rules are tried, and for random players. */
+  /** Sample teams, used by tests, the `/rules/` page and random players. */
   teams?: Team[];
 
-  /** For `serverv2 rules test`: what is wrong with a state that should never be; nothing if it is fine. */
+  /** For `serverv2 rules test`: returns a description of a violated invariant, or nothing if the state is valid. */
   invariant?(state: State): string | boolean | null | undefined;
 
-  /** For `serverv2 rules test`: texts or objects that this player must not find in any view or message now. */
+  /** For `serverv2 rules test`: returns strings or objects that must not currently appear in this player's views or messages. */
   hidden?(state: State, seat: Seat): unknown[];
 
   /**
-   * `battle`: these rules tell `BATTLE_START`, `TURN_ACTION` and `BATTLE_END` themselves, and their views, messages and
-   * choices have the shapes that the clients of the existing ServerV2 know. Without it the server tells those three.
+   * `battle`: the rules send `BATTLE_START`, `TURN_ACTION` and `BATTLE_END` themselves, and their views, messages and
+   * choices have the shapes that the Node server's clients expect. By default the server sends those three messages.
    */
   wire?: 'plain' | 'battle';
 
-  /** `message`: clients get the state with each message and not once for a choice. It costs a view for each. */
+  /** `message`: clients receive the state with every message instead of once per choice. Costs one view per message. */
   views?: 'choice' | 'message';
 }
 
-/** The same as `Rules`, for rules with functions that are `async`. */
+/** Like `Rules`, but any function may be `async`. */
 export type AsyncRules<State, Choice, View = State, Messages = Record<string, unknown>, Team = null> = Awaitable<
   Rules<State, Choice, View, Messages, Team>
 >;
@@ -122,13 +123,13 @@ type Awaitable<Members> = {
     : Members[Name];
 };
 
-/** A choice of these rules; for clients. */
+/** The choice type of the given rules, for use in clients. */
 export type ChoiceOf<R> = R extends { choices(state: never, seat: never): infer Choices }
   ? Awaited<Choices> extends Iterable<infer Choice>
     ? Choice
     : never
   : never;
-/** What a client sees of a battle by these rules. */
+/** The view type of the given rules, for use in clients. */
 export type ViewOf<R> = R extends {
   view?(state: never, viewer: never): infer View;
   start(...given: never): infer State;

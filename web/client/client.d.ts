@@ -7,16 +7,16 @@ import type { BuiltIn, ChoiceOf, ClientEventsOf, Joining, MessageOf, ServerEvent
 import type { StateDelta } from './protocol.js';
 export type Options = {
     /**
-     * Where the server is, with its path if it has one; or where its nodes are.
+     * The server's URL, including any path prefix, or the URLs of its nodes.
      */
     url: string | string[];
     /**
-     * Who plays.
+     * The player's ID.
      */
     playerId: string;
     /**
-     * Which tab or program of this player it is. Who comes back with the same one goes on in
-     * the battle that he left.
+     * Identifies one tab or process of this player. A client that reconnects with the same
+     * session ID resumes its battle.
      */
     sessionId?: string;
     /**
@@ -24,36 +24,37 @@ export type Options = {
      */
     token?: string;
     /**
-     * Whether to ask the server in good time for another node, for when this one is lost; by
-     * default if only one address is given.
+     * Whether to request a second node from the server in advance, to fail over to.
+     * Defaults to true if only one URL is given.
      */
     assign?: boolean;
 };
 export type End = {
     /**
-     * The winner's id, null if nobody has won; absent if this client was away.
+     * The winner's ID; null if there is none; absent if this client missed the end.
      */
     winner?: string | null;
     /**
-     * As in `BATTLE_END`; `given_up` by the server, or `missed` by this client.
+     * The reason from `BATTLE_END`, `given_up` if the server aborted the battle, or `missed` if
+     * it ended while this client was disconnected.
      */
     reason: string;
 };
 export type OwnEvents<Rules, Messages> = {
     /**
-     * `lost`: it is looking for the
-     * server; `closed`: it has stopped, until `connect` is called again.
+     * The connection state changed.
+     * `lost`: the client is reconnecting. `closed`: it has stopped until `connect` is called again.
      */
     connection: (state: 'online' | 'lost' | 'closed', why?: string) => void;
     /**
-     * The battle after each message;
-     * without one after a match, if there is something to see then, and after a lost connection. A state that was told is
-     * never changed later.
+     * The battle state after each
+     * message. Also emitted without a message after a reconnect, and after a match if there is a state already. An emitted
+     * state is never mutated.
      */
     state: (state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void;
     /**
-     * It is this player's turn: pass one of them to `choose`. It comes
-     * again if the opponent changes what may be chosen.
+     * It is this player's turn: pass one of the choices to
+     * `choose`. Emitted again if the opponent's move changes the choices.
      */
     choose: (choices: ChoiceOf<Rules>[]) => void;
     /**
@@ -73,67 +74,67 @@ export type Offer = {
     at: number;
     isAnswered: boolean;
 };
-/** What the server refused. */
+/** Error thrown when the server rejects a request or the client is closed. */
 export declare class BattleError extends Error {
     code: string;
     details: string;
     name: string;
     /**
-     * @param {string} what What was asked for.
-     * @param {string} code The server's word for programs.
+     * @param {string} what The request that failed.
+     * @param {string} code The machine-readable error code.
      * @param {string} [details]
      */
     constructor(what: string, code: string, details?: string);
 }
 /**
- * A player who is connected. It keeps its place in the queue and in its battle over lost connections and lost nodes.
- * @template [Rules=BuiltIn] The type of the game's rules, if they are a studio's own.
- * @template [Messages=Record<string, any>] What they tell: the data of each type.
+ * A client for one player. It keeps its place in the queue and in its battle across reconnects and node failures.
+ * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.
+ * @template [Messages=Record<string, any>] Maps each message type of the rules to its data.
  */
 export declare class BattleClient<Rules = BuiltIn, Messages = Record<string, any>> {
     #private;
     playerId: string;
     sessionId: string;
-    /** The battle as this player may see it; undefined before the first one. @type {ViewOf<Rules> | undefined} */
+    /** This player's view of the battle; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
     state: ViewOf<Rules> | undefined;
-    /** May be replaced before `connect` is called again, if the server refused the old one. @type {string | undefined} */
+    /** The access token. If the server rejects it, replace it and call `connect` again. @type {string | undefined} */
     token: string | undefined;
     /**
-     * @param {typeof Io} io That of socket.io-client 4.
+     * @param {typeof Io} io The `io` function of socket.io-client 4.
      * @param {Options} options
      */
     constructor(io: typeof Io, { url, playerId, sessionId, token, assign }: Options);
     /**
-     * Calls the listener at each event of this name; gives a function that ends this.
+     * Adds a listener for an event. Returns a function that removes it.
      * @template {keyof Events<Rules, Messages>} Name
      * @param {Name} name
      * @param {Events<Rules, Messages>[Name]} listener
      */
     on<Name extends keyof Events<Rules, Messages>>(name: Name, listener: Events<Rules, Messages>[Name]): () => undefined;
-    /** Whether there is a battle that is not over. */
+    /** Whether a battle is in progress. */
     get fighting(): boolean;
-    /** Connects, and goes on in the battle that this session left, if there is one. Fails if the player is refused. */
+    /** Connects, and resumes this session's battle if there is one. Rejects if the server refuses the connection. */
     connect(): Promise<void>;
-    /** Ends the connection. A battle goes on for another minute. */
+    /** Closes the connection. The server keeps a running battle open for another minute. */
     close(): void;
     /**
-     * Queues with a team. What follows is told by `matchSuccess`, and by `choose` when the battle has begun; or by
-     * `matchmakingError` if the server changes to a pack that refuses the team.
-     * @param {Joining<Rules>} given The team, and options; rules without teams need none.
+     * Joins the queue with a team. The client then emits `matchSuccess`, and `choose` once the battle has started. It emits
+     * `matchmakingError` instead if the server switches to a pack that rejects the team.
+     * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
      */
     join(...given: Joining<Rules>): Promise<void>;
-    /** Leaves the queue. A match that was made before still counts. */
+    /** Leaves the queue. A match that has already been made is not cancelled. */
     cancel(): Promise<void>;
     /**
-     * Makes a choice, once for each time that it is asked for. False if the battle went on without it, or the client has
-     * stopped.
+     * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
+     * if the client has stopped.
      * @param {ChoiceOf<Rules>} choice
      */
     choose(choice: ChoiceOf<Rules>): Promise<boolean>;
-    /** Gives the battle up, now or as soon as the server takes it. */
+    /** Surrenders the battle, now or as soon as the server accepts a surrender. */
     surrender(): Promise<void>;
     /**
-     * Asks the server anything of the protocol, as often as it takes to get an answer.
+     * Sends any client event of the protocol, and retries until the server acknowledges it.
      * @template {keyof ClientEventsOf<Rules>} Name
      * @param {Name} name
      * @param {ClientEventsOf<Rules>[Name]['payload']} [payload]
@@ -148,10 +149,10 @@ export type Deferred<Value> = {
     done: boolean;
 };
 /**
- * Makes a guest with this name, or with one that the server makes up.
+ * Creates a guest player. Without a name, the server generates one.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @returns {Promise<{ playerId: string, name: string, token?: string }>} The token is there if the server wants one.
+ * @returns {Promise<{ playerId: string, name: string, token?: string }>} `token` is set if the server requires one.
  */
 export declare function createGuest(url: string, name?: string): Promise<{
     playerId: string;
@@ -159,7 +160,7 @@ export declare function createGuest(url: string, name?: string): Promise<{
     token?: string;
 }>;
 /**
- * Gives a player another name.
+ * Renames a player.
  * @param {string} url
  * @param {{ playerId: string, name: string, token?: string }} player
  */

@@ -6,31 +6,32 @@ import { patched } from './delta.js'
 
 /**
  * @typedef {object} Options
- * @property {string | string[]} url Where the server is, with its path if it has one; or where its nodes are.
- * @property {string} playerId Who plays.
- * @property {string} [sessionId] Which tab or program of this player it is. Who comes back with the same one goes on in
- *   the battle that he left.
+ * @property {string | string[]} url The server's URL, including any path prefix, or the URLs of its nodes.
+ * @property {string} playerId The player's ID.
+ * @property {string} [sessionId] Identifies one tab or process of this player. A client that reconnects with the same
+ *   session ID resumes its battle.
  * @property {string} [token] The access token; guests need none.
- * @property {boolean} [assign] Whether to ask the server in good time for another node, for when this one is lost; by
- *   default if only one address is given.
+ * @property {boolean} [assign] Whether to request a second node from the server in advance, to fail over to.
+ *   Defaults to true if only one URL is given.
  */
 
 /**
- * @typedef {object} End How a battle ended.
- * @property {string | null} [winner] The winner's id, null if nobody has won; absent if this client was away.
- * @property {string} reason As in `BATTLE_END`; `given_up` by the server, or `missed` by this client.
+ * @typedef {object} End The result of a battle.
+ * @property {string | null} [winner] The winner's ID; null if there is none; absent if this client missed the end.
+ * @property {string} reason The reason from `BATTLE_END`, `given_up` if the server aborted the battle, or `missed` if
+ *   it ended while this client was disconnected.
  */
 
 /**
  * @template Rules, Messages
- * @typedef {object} OwnEvents What the client itself tells, beside the events of the server.
- * @property {(state: 'online' | 'lost' | 'closed', why?: string) => void} connection `lost`: it is looking for the
- *   server; `closed`: it has stopped, until `connect` is called again.
- * @property {(state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void} state The battle after each message;
- *   without one after a match, if there is something to see then, and after a lost connection. A state that was told is
- *   never changed later.
- * @property {(choices: ChoiceOf<Rules>[]) => void} choose It is this player's turn: pass one of them to `choose`. It comes
- *   again if the opponent changes what may be chosen.
+ * @typedef {object} OwnEvents Events that the client itself emits, in addition to the server's.
+ * @property {(state: 'online' | 'lost' | 'closed', why?: string) => void} connection The connection state changed.
+ *   `lost`: the client is reconnecting. `closed`: it has stopped until `connect` is called again.
+ * @property {(state: ViewOf<Rules>, message?: MessageOf<Rules, Messages>) => void} state The battle state after each
+ *   message. Also emitted without a message after a reconnect, and after a match if there is a state already. An emitted
+ *   state is never mutated.
+ * @property {(choices: ChoiceOf<Rules>[]) => void} choose It is this player's turn: pass one of the choices to
+ *   `choose`. Emitted again if the opponent's move changes the choices.
  * @property {(end: End) => void} end The battle is over.
  */
 
@@ -39,9 +40,9 @@ import { patched } from './delta.js'
  * @typedef {ServerEventsOf<Rules, Messages> & OwnEvents<Rules, Messages>} Events
  */
 
-/** @typedef {{ sequenceId: number, stateDelta?: StateDelta, type: string, data: any }} Message By whichever rules. */
+/** @typedef {{ sequenceId: number, stateDelta?: StateDelta, type: string, data: any }} Message A battle message of any game. */
 
-/** @typedef {{ choices: string[], at: number, isAnswered: boolean }} Offer Choices as JSON, and when they were passed on. */
+/** @typedef {{ choices: string[], at: number, isAnswered: boolean }} Offer Choices as JSON, and when they were emitted. */
 
 /** The server pings every 5 s. Engine.IO itself would notice a silent loss only after 85 s. */
 const SILENCE_MS = 15_000
@@ -49,27 +50,27 @@ const CONNECT_MS = 8_000
 const ANSWER_MS = 10_000
 const RETRY_MS = 200
 const RETRY_MS_MAX = 5_000
-/** The server takes 20 events a second, and 60 at once. */
+/** The server allows 20 events per second, with bursts of 60. */
 const PACE_MS = 55
 const BURST = 40
-/** The server tells its counts every 10 s: so often it is asked again for another node until it has named one. */
+/** The server sends `updateState` every 10 s. Until it has named a second node, the request is repeated after this many. */
 const COUNTS_UNTIL_ASSIGN = 6
 
-/** Refusals that say nothing about what was asked: it is asked again, under the same id. */
+/** Transient errors. The request is retried with the same request ID. */
 const TEMPORARY = ['BATTLE_OWNER_TEMP_UNAVAILABLE', 'CLUSTER_UNAVAILABLE', 'Failed to add to matchmaking queue', 'RATE_LIMIT_EXCEEDED']
-/** Events that the server does not answer. */
+/** Events that the server does not acknowledge. */
 const SILENT = ['pong', 'endAnimation', 'reportAnimationEnd']
-/** Messages that ask somebody to choose; games of a studio's own have only the first. */
+/** Messages that prompt a player to choose. Scripted rules use only the first. */
 const ASKING = ['TURN_ACTION', 'FORCED_SWITCH', 'FAINT_SWITCH']
 const NO_BATTLE = ['BATTLE_NOT_FOUND', 'NOT_IN_BATTLE', 'ROOM_NOT_FOUND']
 
-/** What the server refused. */
+/** Error thrown when the server rejects a request or the client is closed. */
 export class BattleError extends Error {
   name = 'BattleError'
 
   /**
-   * @param {string} what What was asked for.
-   * @param {string} code The server's word for programs.
+   * @param {string} what The request that failed.
+   * @param {string} code The machine-readable error code.
    * @param {string} [details]
    */
   constructor(what, code, details = '') {
@@ -80,57 +81,57 @@ export class BattleError extends Error {
 }
 
 /**
- * A player who is connected. It keeps its place in the queue and in its battle over lost connections and lost nodes.
- * @template [Rules=BuiltIn] The type of the game's rules, if they are a studio's own.
- * @template [Messages=Record<string, any>] What they tell: the data of each type.
+ * A client for one player. It keeps its place in the queue and in its battle across reconnects and node failures.
+ * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.
+ * @template [Messages=Record<string, any>] Maps each message type of the rules to its data.
  */
 export class BattleClient {
-  /** The battle as this player may see it; undefined before the first one. @type {ViewOf<Rules> | undefined} */
+  /** This player's view of the battle; undefined before the first battle. @type {ViewOf<Rules> | undefined} */
   state
-  /** May be replaced before `connect` is called again, if the server refused the old one. @type {string | undefined} */
+  /** The access token. If the server rejects it, replace it and call `connect` again. @type {string | undefined} */
   token
   #io
   #urls
-  /** Which of the addresses it is at. */
+  /** Index of the URL in use. */
   #at = 0
   #given
   #assign
   /** @type {Map<string, Set<(...args: any[]) => void>>} */
   #listeners = new Map()
-  /** The one connection, while there is one, or while it is being made. @type {Socket | undefined} */
+  /** The current socket, while it is connecting or connected. @type {Socket | undefined} */
   #socket
-  /** Gives the socket once it is known how the battle stands. @type {Deferred<Socket>} */
+  /** Resolves to the socket once the battle state is synchronised. @type {Deferred<Socket>} */
   #online = deferred()
   #tries = 0
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer
   #counts = 0
-  /** What was told while the state is being asked for. @type {Message[] | undefined} */
+  /** Messages buffered while the state is being fetched. @type {Message[] | undefined} */
   #unheard
-  /** Counts how often it was. */
+  /** Number of times the state has been fetched. */
   #resumes = 0
-  /** Waits for an opponent with this team. @type {object | undefined} */
+  /** The team to queue with, until there is a match. @type {object | undefined} */
   #team
   #queued = false
   #fighting = false
-  /** Number of the last message that `state` contains: -1 before the first, NaN if nobody knows. */
+  /** Sequence ID of the last message applied to `state`: -1 before the first, NaN if unknown. */
   #sequence = -1
-  /** Counts how often it was told who may choose. */
+  /** Number of the current decision. Incremented whenever the pending choices may have changed. */
   #decision = 0
-  /** The last one that was passed on. @type {number | undefined} */
+  /** The last decision for which `choose` was emitted. @type {number | undefined} */
   #offered
-  /** What was passed on for it. @type {Offer | undefined} */
+  /** The choices emitted for that decision. @type {Offer | undefined} */
   #offer
-  /** Done when the last choice was answered. @type {Promise<unknown> | undefined} */
+  /** Resolves when the last choice has been acknowledged. @type {Promise<unknown> | undefined} */
   #choosing
-  /** All that was passed on in this battle. @type {Set<string>} */
+  /** All choices emitted in this battle. @type {Set<string>} */
   #known = new Set()
   #leaving = false
   #tokens = BURST
   #refilled = 0
 
   /**
-   * @param {typeof Io} io That of socket.io-client 4.
+   * @param {typeof Io} io The `io` function of socket.io-client 4.
    * @param {Options} options
    */
   constructor(io, { url, playerId, sessionId = randomId(), token, assign }) {
@@ -144,7 +145,7 @@ export class BattleClient {
   }
 
   /**
-   * Calls the listener at each event of this name; gives a function that ends this.
+   * Adds a listener for an event. Returns a function that removes it.
    * @template {keyof Events<Rules, Messages>} Name
    * @param {Name} name
    * @param {Events<Rules, Messages>[Name]} listener
@@ -155,12 +156,12 @@ export class BattleClient {
     return () => void listeners.delete(listener)
   }
 
-  /** Whether there is a battle that is not over. */
+  /** Whether a battle is in progress. */
   get fighting() {
     return this.#fighting
   }
 
-  /** Connects, and goes on in the battle that this session left, if there is one. Fails if the player is refused. */
+  /** Connects, and resumes this session's battle if there is one. Rejects if the server refuses the connection. */
   async connect() {
     if (!this.#socket && !this.#timer) {
       this.#online = deferred()
@@ -169,16 +170,16 @@ export class BattleClient {
     await this.#online.promise
   }
 
-  /** Ends the connection. A battle goes on for another minute. */
+  /** Closes the connection. The server keeps a running battle open for another minute. */
   close() {
     this.#team = undefined
     this.#stop(new BattleError('The client is closed', 'CLOSED'))
   }
 
   /**
-   * Queues with a team. What follows is told by `matchSuccess`, and by `choose` when the battle has begun; or by
-   * `matchmakingError` if the server changes to a pack that refuses the team.
-   * @param {Joining<Rules>} given The team, and options; rules without teams need none.
+   * Joins the queue with a team. The client then emits `matchSuccess`, and `choose` once the battle has started. It emits
+   * `matchmakingError` instead if the server switches to a pack that rejects the team.
+   * @param {Joining<Rules>} given The team and options. Omit the team if the rules have no teams.
    */
   async join(...given) {
     /** @type {any} */
@@ -190,15 +191,15 @@ export class BattleClient {
     await this.#enqueue((name, payload) => this.#ask(name, payload, () => this.#team === mine && !this.#queued))
   }
 
-  /** Leaves the queue. A match that was made before still counts. */
+  /** Leaves the queue. A match that has already been made is not cancelled. */
   async cancel() {
     this.#team = undefined
     await this.ask('cancelMatchmaking')
   }
 
   /**
-   * Makes a choice, once for each time that it is asked for. False if the battle went on without it, or the client has
-   * stopped.
+   * Submits a choice. Call it once per `choose` event. Resolves to false if the battle continued without the choice, or
+   * if the client has stopped.
    * @param {ChoiceOf<Rules>} choice
    */
   async choose(choice) {
@@ -226,14 +227,14 @@ export class BattleClient {
     }
   }
 
-  /** Gives the battle up, now or as soon as the server takes it. */
+  /** Surrenders the battle, now or as soon as the server accepts a surrender. */
   async surrender() {
     this.#leaving = true
     if (this.#fighting) await this.#giveUp()
   }
 
   /**
-   * Asks the server anything of the protocol, as often as it takes to get an answer.
+   * Sends any client event of the protocol, and retries until the server acknowledges it.
    * @template {keyof ClientEventsOf<Rules>} Name
    * @param {Name} name
    * @param {ClientEventsOf<Rules>[Name]['payload']} [payload]
@@ -246,7 +247,7 @@ export class BattleClient {
   /**
    * @param {string} name
    * @param {unknown} [payload]
-   * @param {() => boolean} wanted Whether it still makes sense, after a connection was lost; if not, it gives undefined.
+   * @param {() => boolean} wanted Checked before each attempt. If it returns false, the request resolves to undefined.
    * @param {() => Promise<Socket>} connection
    * @returns {Promise<any>}
    */
@@ -266,7 +267,7 @@ export class BattleClient {
     }
   }
 
-  /** Stays below the server's limit for events. */
+  /** Waits as needed to stay below the server's event rate limit. */
   async #pace() {
     const now = Date.now()
     this.#tokens = Math.min(this.#tokens + (now - this.#refilled) / PACE_MS, BURST) - 1
@@ -313,7 +314,7 @@ export class BattleClient {
     })
   }
 
-  /** Ends for good, until `connect`. @param {BattleError} error */
+  /** Stops the client until `connect` is called again. @param {BattleError} error */
   #stop(error) {
     clearTimeout(this.#timer)
     this.#timer = undefined
@@ -327,7 +328,7 @@ export class BattleClient {
     this.#emit('connection', 'closed', error.code)
   }
 
-  /** Goes on with another connection: the first time to the same node, then to the next one. @param {Socket} socket */
+  /** Reconnects: first to the same node, then to the next one. @param {Socket} socket */
   #again(socket, why = '') {
     if (socket !== this.#socket) return
     this.#socket = undefined
@@ -346,7 +347,7 @@ export class BattleClient {
     this.#emit('connection', 'lost', why)
   }
 
-  /** Takes a long silence for a loss. @param {Socket} socket */
+  /** Reconnects if the server stops sending pings. @param {Socket} socket */
   #watch(socket) {
     clearTimeout(this.#timer)
     this.#timer = setTimeout(() => this.#again(socket, 'silence'), SILENCE_MS)
@@ -389,13 +390,13 @@ export class BattleClient {
     this.#tell(name, args)
   }
 
-  /** Learns how things stand, and does what is due. @param {Socket} socket */
+  /** Fetches the battle state, then resumes the battle or rejoins the queue. @param {Socket} socket */
   async #resume(socket) {
     const unheard = (this.#unheard ??= [])
     this.#resumes += 1
     const mine = this.#resumes
     const connection = async () => {
-      if (socket !== this.#socket || mine !== this.#resumes) throw new BattleError('There is something newer', 'LOST')
+      if (socket !== this.#socket || mine !== this.#resumes) throw new BattleError('The request was superseded', 'LOST')
       return socket
     }
     /** @param {string} name @param {unknown} [payload] */
@@ -486,7 +487,7 @@ export class BattleClient {
     this.#emit('end', end)
   }
 
-  /** Passes on what may be chosen. After a return the player may have chosen before. */
+  /** Emits the available choices. After a reconnect, the player may already have chosen. */
   async #prompt(returned = false) {
     if (this.#leaving) return await this.#giveUp()
     const decision = this.#decision
@@ -511,7 +512,7 @@ export class BattleClient {
     this.#tell('choose', [offered])
   }
 
-  /** Whether this player thinks about these choices already: only the opponent has chosen. @param {string[]} choices */
+  /** Whether these choices were already emitted for this turn, and only the opponent has chosen since. @param {string[]} choices */
   async #isOpen(choices) {
     const offer = this.#offer
     if (!offer || offer.isAnswered || String(offer.choices) !== String(choices)) return false
@@ -522,7 +523,7 @@ export class BattleClient {
     return !turnTimeLimit || seconds < 1.5 * turnTimeLimit
   }
 
-  /** The built-in game takes it from who may choose, others at any time after the start. */
+  /** Sends a surrender. The built-in game accepts it only on the player's turn; other rules at any time after the start. */
   async #giveUp() {
     const surrender = { type: 'surrender', player: this.playerId }
     await this.#ask('submitPlayerSelection', surrender, () => this.#fighting).catch(error => {
@@ -530,7 +531,7 @@ export class BattleClient {
     })
   }
 
-  /** Learns of another node in good time. */
+  /** Requests a second node in advance, to fail over to. */
   async #findAnother() {
     if (!this.#assign || this.#urls.length > this.#given || this.#at >= this.#given) return
     const here = new URL(this.#urls[this.#at])
@@ -572,7 +573,7 @@ export class BattleClient {
  */
 
 /**
- * A promise that others keep.
+ * Returns a promise together with its `resolve` and `reject`.
  * @template Value
  * @returns {Deferred<Value>}
  */
@@ -586,7 +587,7 @@ function deferred() {
   return made
 }
 
-/** For errors that somebody else is told. */
+/** Discards an error that is reported elsewhere. */
 const ignore = () => {}
 
 /** @param {BattleError} error */
@@ -603,17 +604,17 @@ const isObject = value => Object(value) === value && !Array.isArray(value)
 /** @param {number} ms */
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms))
 
-/** An id as the server makes them. It is no secret. */
+/** Returns a random ID in the server's format. It is not suitable as a secret. */
 function randomId() {
   const letters = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-'
   return Array.from({ length: 21 }, () => letters[Math.floor(Math.random() * letters.length)]).join('')
 }
 
 /**
- * Makes a guest with this name, or with one that the server makes up.
+ * Creates a guest player. Without a name, the server generates one.
  * @param {string} url
  * @param {string} [name] 1 to 30 characters.
- * @returns {Promise<{ playerId: string, name: string, token?: string }>} The token is there if the server wants one.
+ * @returns {Promise<{ playerId: string, name: string, token?: string }>} `token` is set if the server requires one.
  */
 export async function createGuest(url, name) {
   const { playerId, playerName, auth } = await rest(url, 'POST', 'create-guest')
@@ -623,7 +624,7 @@ export async function createGuest(url, name) {
 }
 
 /**
- * Gives a player another name.
+ * Renames a player.
  * @param {string} url
  * @param {{ playerId: string, name: string, token?: string }} player
  */

@@ -2,8 +2,8 @@
 /** @import { StateDelta } from './protocol.js' */
 import type { StateDelta } from './protocol.js';
 /**
- * What a state becomes by a `stateDelta`, in the format of jsondiffpatch as far as the server writes it: no parts of
- * texts, and nothing that moves within a list. The old one stays as it was.
+ * Applies a `stateDelta` and returns the new state, without mutating the old one. Supports the subset of the
+ * jsondiffpatch format that the server sends: no text diffs and no array moves.
  * @template State
  * @param {State} old
  * @param {StateDelta} delta

@@ -5,7 +5,7 @@ import { BattleClient, createGuest } from 'serverv2-client'
 const url = process.argv[2] ?? 'http://127.0.0.1:8102'
 const all = (/** @type {number} */ value) => ({ hp: value, atk: value, def: value, spa: value, spd: value, spe: value })
 
-/** One that is as strong as it can be, without a preference. */
+/** Returns a pet at the maximum level, with evenly spread stats. */
 const pet = (/** @type {string} */ species, /** @type {string[]} */ ...skills) =>
   ({ name: species, species, skills, level: 100, nature: /** @type {const} */ ('Hardy'), evs: all(85), ivs: all(31) })
 
@@ -25,7 +25,7 @@ async function play(/** @type {string} */ name, /** @type {ReturnType<typeof pet
   console.log(winner === playerId ? `${name} has won: ${reason}` : `${name} has not won`)
 }
 
-/** The life that the player's pets have left. */
+/** Returns the remaining HP of the player's pets. */
 function lives(/** @type {import('serverv2-client').BattleView} */ { players }, /** @type {string} */ id) {
   return players.find(player => player.id === id)?.team.map(pet => `${pet.currentHp} of ${pet.maxHp}`).join(', ')
 }

@@ -1,22 +1,22 @@
-// What the client takes from a game's rules, which its users name: new BattleClient<typeof rules>({ url, playerId })
+// Types that the client derives from a game's rules: new BattleClient<typeof rules>({ url, playerId })
 
 import type {
   BattleMessage, BattleReconnect, BattleView, ClientEvents, PlayerSchema, PlayerSelection, ServerEvents, StateDelta,
 } from './protocol.js'
 
-/** Stands for the rules that every server has; their types are those of `protocol.d.ts`. */
+/** Marker type for the built-in rules, whose types are in `protocol.d.ts`. */
 export interface BuiltIn {
   isBuiltIn: true
 }
 
-/** What a player may choose. */
+/** A choice that a player can make. */
 export type ChoiceOf<Rules> = Rules extends BuiltIn
   ? PlayerSelection
   : Rules extends { choices(state: never, seat: never): Array<infer Choice> }
     ? Choice
     : never
 
-/** What a player sees of a battle. */
+/** A player's view of a battle. */
 export type ViewOf<Rules> = Rules extends BuiltIn
   ? BattleView
   : Rules extends { view?(state: never, viewer: never): infer View, start(...given: never): infer State }
@@ -25,7 +25,7 @@ export type ViewOf<Rules> = Rules extends BuiltIn
       : View
     : never
 
-/** What a player queues with. */
+/** The team that a player queues with. */
 export type TeamOf<Rules> = Rules extends BuiltIn
   ? Omit<PlayerSchema, 'id'>
   : Rules extends { start(...given: infer Given): unknown }
@@ -34,24 +34,24 @@ export type TeamOf<Rules> = Rules extends BuiltIn
       : unknown
     : never
 
-/** The server takes what stands under the key `team`, if there is one. */
+/** The server unwraps a top-level `team` key, so a team that has such a key must be wrapped. */
 type Wrapped<Team> = Team extends { team: unknown } ? { team: Team } : Team
 
 export interface JoinOptions {
-  /** The rule set to queue for; without it, the pack's default. */
+  /** The rule set to queue for. Defaults to the pack's default rule set. */
   ruleSetId?: string
 }
 
-/** Rules without teams need none. */
+/** The arguments of `join`. The team is optional if the rules have no teams. */
 export type Joining<Rules> = null extends TeamOf<Rules>
   ? [team?: TeamOf<Rules>, options?: JoinOptions]
   : [team: TeamOf<Rules>, options?: JoinOptions]
 
-/** What the server tells in battles by any rules. */
+/** Messages that the server sends in every battle, whatever the rules. */
 interface ServerMessages {
   BATTLE_START: Record<string, never>
   TURN_ACTION: {
-    /** The ids of those who may choose. */
+    /** The IDs of the players who may choose. */
     player: string[]
   }
   BATTLE_END: { winner: string | null, reason: string }
@@ -60,7 +60,7 @@ interface ServerMessages {
 type Told<Messages> = {
   [Type in keyof Messages & string]: {
     battleId: string
-    /** Dense from 0 in each battle. */
+    /** Starts at 0 in each battle and has no gaps. */
     sequenceId: number
     stateDelta?: StateDelta
     type: Type
@@ -68,16 +68,16 @@ type Told<Messages> = {
   }
 }[keyof Messages & string]
 
-/** Something that happened; `Messages` maps each type to its data, as in the rules. */
+/** A battle message. `Messages` maps each type to its data, as in the rules. */
 export type MessageOf<Rules, Messages> = Rules extends BuiltIn ? BattleMessage : Told<ServerMessages> | Told<Messages>
 
-/** What the server tells, by the events' names. */
+/** Events that the server emits, by name. */
 export type ServerEventsOf<Rules, Messages> = Omit<ServerEvents, 'battleEvent' | 'battleReconnect' | 'connect_error'> & {
   battleEvent: (message: MessageOf<Rules, Messages>) => void
   battleReconnect: (argument: Omit<BattleReconnect, 'fullBattleState'> & { fullBattleState: ViewOf<Rules> }) => void
 }
 
-/** What clients may send, by the events' names. */
+/** Events that clients may send, by name. */
 export type ClientEventsOf<Rules> = Omit<ClientEvents, 'getAvailableSelection' | 'getState' | 'submitPlayerSelection'> & {
   getAvailableSelection: { payload: undefined, data: Array<ChoiceOf<Rules>> }
   getState: { payload: undefined, data: ViewOf<Rules> }

@@ -9,9 +9,9 @@ import { BattleClient as Client } from './client.js'
 export { BattleError, createGuest, rename } from './client.js'
 
 /**
- * A player who is connected by the package `socket.io-client`.
- * @template [Rules=BuiltIn] The type of the game's rules, if they are a studio's own.
- * @template [Messages=Record<string, any>] What they tell: the data of each type.
+ * A client for one player that connects with the `socket.io-client` package.
+ * @template [Rules=BuiltIn] The type of the game's rules, for scripted rules.
+ * @template [Messages=Record<string, any>] Maps each message type of the rules to its data.
  * @extends {Client<Rules, Messages>}
  */
 export class BattleClient extends Client {
