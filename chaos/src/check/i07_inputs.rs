@@ -77,7 +77,7 @@ pub(super) mod tests {
         let mut log = Vec::new();
         for (place, inputs) in (1..).zip(entries) {
             lines.extend(op(place + 1, "submit", 100 + place * 100, json!(null)));
-            let became = json!({"message": "an event becomes a proposal", "request.id": format!("r{place}"),
+            let became = json!({"message": "proposing a command for an event", "request.id": format!("r{place}"),
                                 "socket.id": "x1", "event": "submitPlayerSelection", "target": "serverv2::gateway"});
             log.push(Written { at: 105 + place * 100, life: 1, text: became.to_string() });
             log.extend(inputs.iter().map(|input| line(1, place, input)));

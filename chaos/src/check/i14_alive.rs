@@ -27,7 +27,7 @@ const SLOW: &str = Kind::SlowSync.name();
 const REFUSAL_CODE: i32 = 1;
 /// Log fragments that identify a panic in the database engine: its source path, and the message from the thread that
 /// called it.
-const ENGINE: [&str; 2] = ["/sled-", "the log writer panicked"];
+const ENGINE: [&str; 2] = ["/sled-", "the Raft log writer panicked"];
 pub(super) fn examine(evidence: &Evidence) -> Examined {
     let mut examined = Examined::default();
     found(evidence, &mut examined);
@@ -233,9 +233,9 @@ mod tests {
         };
         let of_engine = "panicked: x, panic.place: /registry/sled-0.34.7/src/x.rs";
         assert_eq!(says("fsync-error", of_engine), 0);
-        assert_eq!(says("disk-full", "the log writer panicked"), 0);
+        assert_eq!(says("disk-full", "the Raft log writer panicked"), 0);
         assert_eq!(says("slow-link", of_engine), 1);
-        assert_eq!(says("slow-link", "the log writer panicked"), 1);
+        assert_eq!(says("slow-link", "the Raft log writer panicked"), 1);
         assert_eq!(says("fsync-error", "panicked: x, panic.place: src/battle/host.rs"), 1);
         assert_eq!(says("bit-flip", of_engine), 0);
         assert_eq!(says("bit-flip", "panicked: x, panic.place: storage/src/log_store.rs"), 1);

@@ -5,7 +5,7 @@ use super::Examined;
 use crate::evidence::Evidence;
 
 /// Message of the log line in which a node reports its persisted state at startup.
-const OPENED: &str = "the data folder is open";
+const OPENED: &str = "opened the data directory";
 
 pub(super) fn found_again(evidence: &Evidence, examined: &mut Examined) {
     for (node, log) in evidence.logs.iter().enumerate() {

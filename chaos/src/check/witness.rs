@@ -160,7 +160,7 @@ mod tests {
             };
             lines.extend(op(number * 2, "connect", at, at + 1, json!({"socket": socket})));
             lines.extend(op(number * 2 + 1, "join", at + 10, at + 20, json!(null)));
-            let became = json!({"message": "an event becomes a proposal", "request.id": format!("r{place}"),
+            let became = json!({"message": "proposing a command for an event", "request.id": format!("r{place}"),
                                 "socket.id": socket, "event": "joinMatchmaking", "target": "serverv2::gateway"});
             log.push(Written { at: at + 15, life: 1, text: became.to_string() });
             log.push(line(1, place, &format!("ticket-added p:s{number}")));

@@ -95,7 +95,7 @@ impl Ledger {
                         Said { term, request: request.to_owned(), text: text.to_owned() }
                     }));
                 }
-                Some("serverv2::gateway") if message == "an event becomes a proposal" => {
+                Some("serverv2::gateway") if message == "proposing a command for an event" => {
                     let text = |key: &str| said[key].as_str().unwrap_or_default().to_owned();
                     let proposal =
                         Proposal { at, request: text("request.id"), event: text("event") };
