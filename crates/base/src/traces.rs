@@ -1,11 +1,11 @@
-//! Traces: what became of a player's event, from his socket through the log to the other player's, as one picture.
+//! Distributed tracing of a player's event: from their socket, through the Raft log, to the other player's socket.
 //!
-//! Every node sends what it has done by OTLP, as JSON over HTTP, to the collector that `OTEL_EXPORTER_OTLP_ENDPOINT`
-//! names; without one all of this costs a look at an empty place. Nodes need not tell each other of a trace: its id is a
-//! hash of the request's, which stands in the log, and so is each span's. For the same reason all of them pick the same
-//! requests where only a part is wanted.
+//! Each node exports its spans by OTLP, as JSON over HTTP, to the collector set in `OTEL_EXPORTER_OTLP_ENDPOINT`.
+//! Without a collector, tracing costs only a check of an unset static. Nodes do not propagate trace context: trace and
+//! span ids are hashes of the request id, which is in the Raft log. For the same reason, all nodes sample the same
+//! requests.
 //!
-//! Nothing waits for the collector. What finds no place in the queue is dropped and counted.
+//! Nothing blocks on the collector. Spans that do not fit in the queue are dropped and counted.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +16,7 @@ use serverv2_machine::RequestId;
 use sha2::{Digest as _, Sha256};
 use tokio::sync::mpsc;
 
-/// Spans that wait to be sent.
+/// Capacity of the span queue.
 const WAITING_MAX: usize = 8_192;
 
 static TRACES: OnceLock<Traces> = OnceLock::new();
@@ -26,24 +26,25 @@ struct Traces {
     dropped: AtomicU64,
     node: u64,
     cluster: String,
-    /// Half of the trace ids that are below this are wanted: the way in which all of OpenTelemetry chooses.
+    /// Sampling threshold. A trace is sampled if the last 8 bytes of its id, shifted right by one bit, are below it, as
+    /// in OpenTelemetry's ratio-based sampler.
     below: u64,
 }
 
-/// A step of what follows from an event.
+/// A stage in the handling of an event. Each stage is one span.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// A player's event, until he has his answer.
+    /// From receiving a player's event until its ack.
     Event,
-    /// From the proposal until it is committed and applied on the node that made it.
+    /// From the proposal until the entry is committed and applied on the proposing node.
     Log,
-    /// A node learns what was decided.
+    /// A node applies the committed entry.
     Applied,
-    /// A node tells players what that came to.
+    /// A node sends the results to players.
     Told,
 }
 
-/// A step that has begun.
+/// A span that has started and not yet ended.
 pub struct Open {
     traces: &'static Traces,
     request: RequestId,
@@ -65,7 +66,7 @@ pub fn dropped() -> u64 {
     TRACES.get().map_or(0, |it| it.dropped.load(Ordering::Relaxed))
 }
 
-/// Begins a step, if anybody wants to see it.
+/// Starts a span, if tracing is enabled and the request is sampled.
 pub fn begin(step: Step, name: &'static str, request: RequestId) -> Option<Open> {
     let traces = TRACES.get()?;
     let is_wanted = traces.wants(&traces.trace_of(request));
@@ -79,7 +80,7 @@ impl Traces {
     }
 
     fn span_of(&self, trace: &[u8; 16], step: Step) -> [u8; 8] {
-        // The first two happen once, the others on each node.
+        // The first two stages occur once per trace, the others once per node.
         let node = if matches!(step, Step::Event | Step::Log) { 0 } else { self.node };
         let hash = Sha256::digest(format!("{}/{step:?}/{node}", hex(trace)));
         std::array::from_fn(|at| hash[at])
@@ -92,7 +93,7 @@ impl Traces {
 }
 
 impl Open {
-    /// The step is over; tells what is known of it.
+    /// Ends the span and queues it with the given attributes.
     pub fn end(self, about: &[(&str, &dyn std::fmt::Display)]) {
         let Self { traces, request, step, name, began } = self;
         let trace = traces.trace_of(request);
@@ -108,7 +109,7 @@ impl Open {
             attribute("request.id", &request.to_string()),
             attribute("node.id", &traces.node.to_string()),
         ];
-        // A server's work for a client, or something within.
+        // OTLP span kinds: 2 is `SERVER`, 1 is `INTERNAL`.
         let kind = if step == Step::Event { 2 } else { 1 };
         let span = json!({
             "traceId": hex(&trace),

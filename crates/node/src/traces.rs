@@ -48,7 +48,7 @@ async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resourc
         let full = async {
             while batch.len() < BATCH_MAX && spans.recv_many(&mut batch, BATCH_MAX).await > 0 {}
         };
-        // What has come until then is sent.
+        // On timeout, send the partial batch.
         let _ = tokio::time::timeout(BATCH_EVERY, full).await;
         let scope = json!({"name": "serverv2", "version": env!("CARGO_PKG_VERSION")});
         let message = json!({"resourceSpans": [{
@@ -59,12 +59,12 @@ async fn send(mut spans: mpsc::Receiver<Json>, to: collector::Collector, resourc
             Ok(()) => {
                 if trouble.over() {
                     let dropped = traces::dropped();
-                    info!(dropped, "traces are taken again");
+                    info!(dropped, "trace export recovered");
                 }
             }
             Err(error) => {
                 if trouble.met(&error).is_some() {
-                    warn!(%error, collector = to.shown(), "traces are not taken, and lost");
+                    warn!(%error, collector = to.shown(), "trace export failed; dropping spans");
                 }
             }
         }

@@ -1,7 +1,7 @@
-//! What the cluster counts (contract 1.3), read from this node's replica.
+//! Cluster statistics (contract 1.3), read from this node's replica.
 //!
-//! Counting walks the rooms and the queue, and who asks needs no token. So the numbers are at most
-//! [`STATS_AGE_MAX`] old, and asking more often costs nothing.
+//! Computing them scans the rooms and the queue, and the routes need no token. They are therefore cached for
+//! [`STATS_AGE_MAX`], so frequent requests cost nothing extra.
 
 use std::time::{Duration, Instant};
 
@@ -12,10 +12,10 @@ use serverv2_machine::{Input, Machine, NodeId, RoomView, Seat, WallTime};
 use serverv2_raft::Cluster;
 use utoipa::ToSchema;
 
-/// How old counted numbers may be.
+/// Maximum age of the cached statistics.
 const STATS_AGE_MAX: Duration = Duration::from_millis(200);
 
-/// Counts of the whole cluster.
+/// Cluster-wide counts.
 // Contract 1.3, `stats`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[schema(as = ClusterStats)]
@@ -24,7 +24,7 @@ pub struct Stats {
     pub players: Players,
     pub rooms: Rooms,
     pub matchmaking: Matchmaking,
-    /// Live rooms whose home is this node.
+    /// Number of live rooms that this node coordinates.
     #[serde(skip)]
     pub home_rooms: usize,
 }
@@ -42,7 +42,7 @@ pub struct Instances {
 pub struct Players {
     pub total: usize,
     pub connected: usize,
-    /// Players who lost their connection and for whom a battle waits.
+    /// Disconnected players for whom a battle is waiting.
     pub disconnected: usize,
 }
 
@@ -50,7 +50,7 @@ pub struct Players {
 #[schema(as = RoomCounts)]
 pub struct Rooms {
     pub total: usize,
-    /// Rooms in which not both players are ready.
+    /// Rooms in which at least one player is not ready yet.
     pub waiting: usize,
     pub active: usize,
     pub ended: usize,
@@ -61,7 +61,7 @@ pub struct Rooms {
 #[schema(as = QueueCounts)]
 pub struct Matchmaking {
     pub queue_size: usize,
-    /// Milliseconds.
+    /// In milliseconds.
     pub average_wait_time: u64,
 }
 
@@ -105,22 +105,22 @@ impl Stats {
     }
 }
 
-/// Ready comes first in every battle, so this looks at a handful of inputs.
+/// Returns whether both players are ready. Ready inputs come first in every battle, so this reads only a few inputs.
 pub fn has_started(room: &RoomView<'_>) -> bool {
     Seat::BOTH.iter().all(|seat| {
         room.inputs.iter().any(|input| matches!(&input.input, Input::Ready(s) if s == seat))
     })
 }
 
-/// The numbers counted last by this process.
+/// This process's cache of the statistics.
 #[derive(Default)]
 pub struct LocalStats {
-    // A lock, held while counting: the second of two askers gets the first one's numbers.
+    // The lock is held while counting, so that a concurrent caller reuses the result.
     last: Mutex<Option<(Instant, Stats)>>,
 }
 
 impl LocalStats {
-    /// Numbers that are a fifth of a second old at most.
+    /// Returns statistics that are at most [`STATS_AGE_MAX`] old.
     pub fn now(&self, cluster: &Cluster) -> Stats {
         let mut last = self.last.lock();
         match *last {
