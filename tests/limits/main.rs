@@ -119,7 +119,7 @@ fn no_bound_of_the_cluster_is_left_out() {
         bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
     let names: Vec<&str> = names.collect();
     assert!(names.len() > 50, "the bounds are still defined in raft/machine/src/limits.rs");
-    let rows = fs::read_dir(root.join("tests/limits")).expect("src/limits exists").flatten();
+    let rows = fs::read_dir(root.join("tests/limits")).expect("tests/limits exists").flatten();
     let rows: String = rows.map(|file| read(&file.path())).collect();
     let is_named = |name: &&str| {
         rows.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').any(|word| word == *name)

@@ -21,12 +21,12 @@ const RENAME: &str = "/api/v1/auth/update-player-name";
 pub(super) const TRIALS: Trials = &[
     ("Request line and headers", |server, most| heads(server, most).boxed()),
     ("Headers of a request", |server, most| headers(server, most).boxed()),
-    ("Body of a request, as it comes and unpacked", |server, most| bodies(server, most).boxed()),
-    ("Bodies that are being read, together", |server, most| together(server, most).boxed()),
+    ("Body of a request, compressed and decompressed", |server, most| bodies(server, most).boxed()),
+    ("Total size of the bodies being read", |server, most| together(server, most).boxed()),
     ("`limit` of battle reports", |server, most| {
         lists(server, "/api/v1/battles?", most, r#""error":"Invalid limit""#).boxed()
     }),
-    ("`limit` of a search for players", |server, most| {
+    ("`limit` of a player search", |server, most| {
         lists(server, "/api/v1/players?search=x&", most, r#""error":"Invalid limit""#).boxed()
     }),
     ("`limit` of leaderboards and rated battles", |server, most| {

@@ -16,7 +16,7 @@ use crate::harness::{DEADLINE, Raw, Server, guest, raw};
 pub(super) const TRIALS: Trials = &[
     ("Time for a body", |server, _| bodies(server).boxed()),
     ("Time from the open packet to `40`", |server, _| sessions(server).boxed()),
-    ("Time for the upgrade to a websocket", |server, _| upgrades(server).boxed()),
+    ("Time for the upgrade to a WebSocket", |server, _| upgrades(server).boxed()),
 ];
 
 /// Runs the checks concurrently, because each waits for its timeout.

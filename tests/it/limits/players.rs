@@ -11,13 +11,13 @@ use crate::harness::{Client, DEADLINE, Dial, Duel, Server, guest, raise_open_fil
 pub(super) const TRIALS: Trials = &[
     ("Choice", |server, most| choices(server, most).boxed()),
     ("`source` of an animation", |server, most| sources(server, most).boxed()),
-    ("Animations at a time", |server, most| animations(server, most).boxed()),
+    ("Concurrent animations", |server, most| animations(server, most).boxed()),
     ("Sessions of a player", |server, most| sessions(server, most).boxed()),
 ];
 
 pub(super) const CROWDS: Trials = &[
     ("Spectators of one battle on one node", |server, most| spectators(server, most).boxed()),
-    ("Battles that are watched on one node", |server, most| galleries(server, most).boxed()),
+    ("Battles with spectators on one node", |server, most| galleries(server, most).boxed()),
 ];
 
 /// Returns options with event rate limits too high to interfere.

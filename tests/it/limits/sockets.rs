@@ -15,23 +15,23 @@ const ASK: &str = "getPlayerTimerState";
 
 pub(super) const TRIALS: Trials = &[
     ("`40` in one session", |server, most| knocks(server, most).boxed()),
-    ("One message, or one body that is polled in", |server, most| messages(server, most).boxed()),
+    ("One message or polling body", |server, most| messages(server, most).boxed()),
     ("One event with its arguments", |server, most| events(server, most).boxed()),
-    ("Lists and objects in each other, in one event", |server, most| nested(server, most).boxed()),
+    ("Nesting depth of one event", |server, most| nested(server, most).boxed()),
     ("Events of one socket at once", |server, most| at_once(server, most).boxed()),
-    ("Events of unknown names, and `pong`, that count as one event", |server, most| {
+    ("Unknown events and `pong`s that count as one event", |server, most| {
         unserved(server, most).boxed()
     }),
-    ("Different room codes from one address in 10 min that lead nowhere", |server, most| {
+    ("Distinct unknown room codes from one IP address in 10 min", |server, most| {
         room_codes(server, most).boxed()
     }),
 ];
 
 pub(super) const FEW_PLACES: Trials =
-    &[("Sessions of one node that began by polling", |server, most| polling(server, most).boxed())];
+    &[("Sessions of one node that started with polling", |server, most| polling(server, most).boxed())];
 
 pub(super) const HASTY: Trials =
-    &[("Events that wait for the one before them", |server, most| waiting(server, most).boxed())];
+    &[("Events queued behind an earlier one", |server, most| waiting(server, most).boxed())];
 
 /// Connection limit of the server in the polling test.
 const PLACES: usize = 8;

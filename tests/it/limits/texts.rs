@@ -8,8 +8,8 @@ use crate::harness::process::Options;
 use crate::harness::{Client, Dial, Fighter, Http, Server, connected_guest, guest};
 
 pub(super) const TRIALS: Trials = &[
-    ("Name that a player chooses, as UTF-16 counts", |server, most| names(server, most).boxed()),
-    ("E-mail address", |server, most| addresses(server, most).boxed()),
+    ("Name that a player chooses, in UTF-16 code units", |server, most| names(server, most).boxed()),
+    ("Email address", |server, most| addresses(server, most).boxed()),
     ("`sessionId`", |server, most| session_ids(server, most).boxed()),
     ("`requestId`, and `Idempotency-Key` without quotes", |server, most| {
         request_ids(server, most).boxed()
@@ -17,11 +17,11 @@ pub(super) const TRIALS: Trials = &[
     ("`Idempotency-Key` in quotes", |server, most| quoted_keys(server, most).boxed()),
     ("Pets of a team", |server, most| pets(server, most).boxed()),
     ("Skills of a pet", |server, most| skills(server, most).boxed()),
-    ("Name of a pet, or of a player in his team", |server, most| team_names(server, most).boxed()),
-    ("Team, as the battle keeps it", |server, most| teams(server, most).boxed()),
+    ("Name of a pet, or of a player in their team", |server, most| team_names(server, most).boxed()),
+    ("Team, as stored for a battle", |server, most| teams(server, most).boxed()),
     ("`ruleSetId`", |server, most| rule_sets(server, most).boxed()),
     ("`requiredPackLock`, `requiredAssetLock`", |server, most| locks(server, most).boxed()),
-    ("Signal from browser to browser", |server, most| signals(server, most).boxed()),
+    ("Peer-to-peer signal", |server, most| signals(server, most).boxed()),
 ];
 
 #[tokio::test]
