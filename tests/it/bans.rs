@@ -35,7 +35,7 @@ async fn a_banned_player_loses_his_battle_and_may_do_nothing(kept: Kept) {
     let ann = duel.a.id.clone();
     let command = ["ban", "player", &ann, "--for", "7d", "--reason", "a bot\u{7}\nis free"];
     let banned = said(&operate(&server, &command).await);
-    assert!(banned.contains("is banned for 7 days; one connection was ended"), "{banned}");
+    assert!(banned.contains("is banned for 7 days; one connection was closed"), "{banned}");
     duel.a.client.closed_within(DEADLINE).await;
     duel.b.message("BATTLE_END").await;
 

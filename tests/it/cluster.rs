@@ -103,7 +103,7 @@ async fn a_leader_that_is_asked_to_stop_hands_over_under_load_in_one_election() 
     callers[0].more(50).await;
     let log = trio.nodes[leader].log();
     assert!(trio.nodes[leader].terminate().await.success());
-    assert!(log.find(|line| line.contains("another node leads")).is_some(), "leadership was transferred before it exited");
+    assert!(log.find(|line| line.contains("transferred leadership")).is_some(), "leadership was transferred before it exited");
     for callers in &callers {
         callers.more(50).await;
     }

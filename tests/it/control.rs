@@ -38,11 +38,11 @@ async fn a_node_that_is_drained_by_command_has_ended_when_the_command_has() {
     assert_eq!(mode & 0o777, 0o600);
     let (_, client) = connected_guest(&server).await;
     let said = said(&operate(&server, &["drain"]).await);
-    assert!(said.contains("node 1 (process ") && said.contains("node 1 has ended"), "{said}");
+    assert!(said.contains("node 1 (process ") && said.contains("node 1 has exited"), "{said}");
     is_cut(&client).await;
     assert!(server.died().await.success());
     assert!(!socket.exists(), "the socket is removed");
-    assert!(refused(&operate(&server, &["drain"]).await).contains("no node serves"));
+    assert!(refused(&operate(&server, &["drain"]).await).contains("no node is running"));
 }
 
 #[tokio::test]
@@ -58,7 +58,7 @@ async fn draining_twice_is_draining_once() {
     };
     let (first, second) = tokio::join!(operate(node, &["drain"]), again);
     for drained in [first, second] {
-        assert!(said(&drained).contains("has ended"));
+        assert!(said(&drained).contains("has exited"));
     }
     assert!(trio.nodes[leader].died().await.success(), "the node exited cleanly");
     assert_ne!(trio.leader((leader + 1) % 3).await, leader, "leadership was transferred");
@@ -81,7 +81,7 @@ async fn what_a_killed_node_left_behind_is_no_node() {
     let mut server = Server::start().await;
     server.kill9();
     assert!(server.folder().join("control.sock").exists(), "the killed node left its socket behind");
-    assert!(refused(&operate(&server, &["drain"]).await).contains("no node serves"));
+    assert!(refused(&operate(&server, &["drain"]).await).contains("no node is running"));
     server.restart().await;
     said(&operate(&server, &["drain"]).await);
     assert!(server.died().await.success());
@@ -90,12 +90,12 @@ async fn what_a_killed_node_left_behind_is_no_node() {
 #[tokio::test]
 async fn a_folder_that_is_none_and_a_hanging_node_are_told_apart() {
     let none = run_to_end(&["drain", "--data-dir", "nowhere"], &[]).await;
-    assert!(refused(&none).contains("no node serves with the data folder nowhere"));
+    assert!(refused(&none).contains("no node is running in the data directory nowhere"));
     let server = Server::start().await;
     server.pause();
     let late = operate(&server, &["drain", "--timeout", "1"]).await;
     server.unpause();
-    assert!(refused(&late).contains("did not answer within 1 s"));
+    assert!(refused(&late).contains("did not respond within 1 s"));
 }
 
 #[tokio::test]
@@ -136,7 +136,7 @@ async fn another_user_cannot_operate_a_node() {
     let mut command = Command::new(BINARY);
     command.args(["drain", "--data-dir"]).arg(server.folder()).env_clear().uid(65_534).gid(65_534);
     let output = command.output().expect("run the binary");
-    assert!(refused(&output).contains("only by the user that runs it"));
+    assert!(refused(&output).contains("only be operated by the user that runs it"));
     let ready = Http::get(&server, "/ready").send().await;
     assert_eq!(ready.status, 200);
 }

@@ -92,7 +92,7 @@ async fn a_connection_string_that_leads_nowhere_is_refused_without_showing_it() 
     let url = database.url.replace(PASSWORD, "another-password");
     let (code, text) = refusal(Server::with("DATABASE_URL", &url)).await;
     assert_eq!(code, Some(1), "{text}");
-    assert!(text.contains("can't connect to the database") && text.contains("28P01"), "{text}");
+    assert!(text.contains("cannot connect to the database") && text.contains("28P01"), "{text}");
     assert!(!text.contains("another-password"), "{text}");
 }
 
@@ -132,7 +132,7 @@ async fn a_cluster_keeps_its_players_where_it_began_to() {
     let id = guest(&server).await;
 
     // Try another database, and no database by leaving the setting empty.
-    for (url, text) in [(&*other.url, "names another database"), ("", "set DATABASE_URL")] {
+    for (url, text) in [(&*other.url, "points to a different database"), ("", "set DATABASE_URL")] {
         server.terminate().await;
         server.change("DATABASE_URL", url);
         server.start_again();
@@ -154,7 +154,7 @@ async fn a_cluster_keeps_its_players_where_it_began_to() {
     server.start_again();
     let log = server.log();
     assert_eq!(server.died().await.code(), Some(1));
-    assert!(log.find(|line| line.contains("in its own records")).is_some(), "{}", log.tail());
+    assert!(log.find(|line| line.contains("in its embedded records")).is_some(), "{}", log.tail());
     assert_eq!(one.sql("select count(*) from players"), "1");
 }
 

@@ -15,7 +15,7 @@ const CALLERS: usize = 6;
 
 /// Expected panics. The records database panics when its last handle is dropped on a disk that fails to sync. The node
 /// is exiting at that point, and each test checks how it exits.
-const BROKEN: &[&str] = &["/sled-", "the log writer panicked"];
+const BROKEN: &[&str] = &["/sled-", "the Raft log writer panicked"];
 
 fn faulty(options: Options) -> Options {
     options.on_faulty_disk().on_mortal_disk().may_panic(BROKEN)
@@ -28,7 +28,7 @@ async fn ends(node: &mut Server, why: &str) {
     assert_eq!(status.code(), Some(1), "{}", log.tail());
     let said = log.find(|line| line.contains("the server failed") && line.contains(why));
     let said = said.unwrap_or_else(|| panic!("the node did not log the cause\n{}", log.tail()));
-    assert!(said.contains("start it again"), "the node logged no advice: {said}");
+    assert!(said.contains("restart it") || said.contains("then restart the node"), "the node logged no advice: {said}");
 }
 
 async fn a_lone_node_ends(disk: Disk, why: &str) {

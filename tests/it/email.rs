@@ -148,7 +148,7 @@ async fn a_relay_that_refuses_hangs_or_closes_is_a_failure_and_the_code_counts(k
         let again = post(&server, SEND, &wanted).await;
         refused(&again, 429, "发送过于频繁，请稍后再试");
         assert_eq!(again.json()["rateLimitSeconds"], 60);
-        server.tells("a verification code could not be mailed").await;
+        server.tells("failed to email a verification code").await;
         assert!(!server.says(email), "the relay's reply must not be logged, because it quotes the address");
     }
     drop(silent);

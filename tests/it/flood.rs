@@ -141,7 +141,7 @@ async fn assert_cut_for_what_they_sent(server: &Server) {
         status["stats"]["players"]["connected"].clone()
     };
     eventually("all sessions to close", online, |connected| *connected == 0).await;
-    assert!(!server.says("does not answer the heartbeat"), "{}", server.log().tail());
+    assert!(!server.says("did not respond to the heartbeat"), "{}", server.log().tail());
 }
 
 #[tokio::test]

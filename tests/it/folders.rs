@@ -9,10 +9,10 @@ use crate::harness::guests::{Callers, missing};
 use crate::harness::process::Options;
 use crate::harness::{Duel, Server, eventually, guest};
 
-const DAMAGED: &str = "do not start it again on this folder";
+const DAMAGED: &str = "do not restart the node with this directory";
 
-/// Starts a stopped node twice, and asserts each time that it exits with one log line that contains both texts.
-async fn refuses(node: &mut Server, says: [&str; 2]) {
+/// Starts a stopped node twice, and asserts each time that it exits with one log line that contains all the texts.
+async fn refuses<const N: usize>(node: &mut Server, says: [&str; N]) {
     for _ in 0..2 {
         node.start_again();
         let log = node.log();
@@ -76,14 +76,14 @@ fn flip(path: &Path) {
 async fn a_cut_log_is_refused() {
     let mut node = used().await;
     cut(&log_of(node.folder()));
-    refuses(&mut node, ["the data folder is damaged", DAMAGED]).await;
+    refuses(&mut node, ["the data directory is damaged", DAMAGED]).await;
 }
 
 #[tokio::test]
 async fn a_snapshot_with_a_flipped_bit_is_refused_once_the_log_is_purged() {
     let mut node = used().await;
     flip(&newest_snapshot(node.folder()).1);
-    refuses(&mut node, [".snap can't be read", DAMAGED]).await;
+    refuses(&mut node, ["cannot read the snapshot ", ".snap: ", DAMAGED]).await;
 }
 
 #[tokio::test]
@@ -95,7 +95,7 @@ async fn an_older_log_in_its_place_is_refused() {
     node.restart().await;
     node.kill9();
     fs::write(&log, old).expect("write the file");
-    refuses(&mut node, ["has lost what was written last", DAMAGED]).await;
+    refuses(&mut node, ["has lost its most recent writes", DAMAGED]).await;
 }
 
 #[tokio::test]
@@ -108,7 +108,7 @@ async fn a_folder_of_another_program_is_refused_and_left_alone() {
         removed.expect("remove the entry");
     }
     fs::write(node.folder().join("letters.txt"), "dear diary").expect("write the file");
-    refuses(&mut node, ["holds letters.txt", "name the folder of this node, or an empty one"])
+    refuses(&mut node, ["contains letters.txt", "use this node's data directory, or an empty directory"])
         .await;
     assert_eq!(fs::read_dir(node.folder()).expect("list the directory").count(), 1);
 }
@@ -118,7 +118,7 @@ async fn a_folder_of_a_newer_version_or_another_node_is_refused() {
     let mut node = Server::start().await;
     node.kill9();
     node.change("NODE_ID", "2");
-    refuses(&mut node, ["belongs to node 1, not to node 2", "or start it under its own id"]).await;
+    refuses(&mut node, ["belongs to node 1, not to node 2", "or start the node with the id that the directory belongs to"]).await;
     node.change("NODE_ID", "1");
     let header = node.folder().join("header");
     let text = fs::read_to_string(&header).expect("read the file");
@@ -135,7 +135,7 @@ async fn a_node_of_three_with_a_damaged_log_is_refused_and_the_others_go_on() {
     let victim = (trio.leader(0).await + 1) % 3;
     trio.nodes[victim].kill9();
     cut(&log_of(trio.nodes[victim].folder()));
-    refuses(&mut trio.nodes[victim], ["the data folder is damaged", DAMAGED]).await;
+    refuses(&mut trio.nodes[victim], ["the data directory is damaged", DAMAGED]).await;
     let duel = Duel::paired(&trio.nodes[(victim + 1) % 3]).await;
     duel.ready().await;
 }
@@ -157,7 +157,7 @@ async fn a_node_of_three_makes_damaged_records_and_snapshots_anew_from_its_log()
     flip(&newest_snapshot(&folder).1);
     cut(&folder.join("records/db"));
     trio.nodes[victim].restart().await;
-    trio.nodes[victim].tells("it is made anew from the log").await;
+    trio.nodes[victim].tells("rebuilding it from the complete Raft log").await;
     assert_eq!(missing(&trio.nodes[victim..=victim], &told).await, Vec::<String>::new());
 }
 

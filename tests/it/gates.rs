@@ -33,7 +33,7 @@ async fn a_socket_is_warned_then_refused_then_cut_at_each_of_its_limits() {
         };
         eventually("a warning", warnings, |count| *count == 1).await;
         assert_eq!(client.event("rateLimitWarning").await.arg(), &warning);
-        server.tells("a client is near a limit").await;
+        server.tells("a client is close to a rate limit").await;
         let details = async || client.ask(ASK, &[]).await["details"].clone();
         eventually("a rejection", details, |details| details == "RATE_LIMIT_EXCEEDED").await;
         eventually("the disconnect", ask, Option::is_none).await;

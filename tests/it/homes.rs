@@ -38,7 +38,7 @@ async fn a_home_whose_workers_hang_sticks_no_turn_and_no_end() {
         fighter.message("BATTLE_END").await;
         fighter.client.event("roomClosed").await;
     }
-    assert!(!trio.nodes[1].says("a node was silent and is counted out"), "the node should stay live");
+    assert!(!trio.nodes[1].says("marked an unresponsive node dead"), "the node should stay live");
 }
 
 #[tokio::test]

@@ -104,7 +104,7 @@ async fn a_choice_that_the_leader_died_of_is_made_once_and_stands() {
 #[tokio::test]
 async fn a_node_whose_consensus_has_panicked_ends_and_is_whole_when_it_is_back() {
     let doomed = Server::with("FAILPOINTS", &format!("appended=return({DOOMED})"));
-    let told = &["the fail point of consensus", "consensus panicked", "openraft"];
+    let told = &["consensus failpoint triggered", "consensus panicked", "openraft"];
     let mut server = doomed.may_panic(told).start().await;
     let id = guest(&server).await;
     let create = Http::post(&server, "/api/v1/auth/create-guest").header("idempotency-key", DOOMED);
@@ -112,7 +112,7 @@ async fn a_node_whose_consensus_has_panicked_ends_and_is_whole_when_it_is_back()
     assert!(answer.is_ok_and(|answer| answer.status == 503), "the outcome is unknown");
     let log = server.log();
     assert!(!server.died().await.success());
-    let why = log.find(|line| line.contains("this node can't go on: consensus panicked"));
+    let why = log.find(|line| line.contains("this node cannot continue: consensus panicked"));
     assert!(why.is_some(), "{}", log.tail());
 
     server.change("FAILPOINTS", "");

@@ -94,7 +94,7 @@ async fn a_second_cluster_in_the_place_of_dead_nodes_is_refused_and_the_first_co
 async fn a_cluster_forms_whichever_node_starts_first() {
     for order in [[0, 1, 2], [1, 2, 0], [2, 1, 0]] {
         let trio = Trio::start_in_order(order).await;
-        let formed = trio.nodes.iter().filter(|node| node.says("the cluster is formed"));
+        let formed = trio.nodes.iter().filter(|node| node.says("formed the cluster"));
         assert_eq!(formed.count(), 1, "exactly one node forms the cluster");
         let leader = trio.leader(0).await;
         assert_eq!((trio.leader(1).await, trio.leader(2).await), (leader, leader));

@@ -21,7 +21,7 @@ const GUESTS: usize = 8_000;
 /// Bytes transferred by the middle of the third chunk.
 const MIDDLE_BYTES: usize = 600_000;
 const COMES: &str = "receiving a snapshot";
-const INSTALLED: &str = "a peer's snapshot is installed";
+const INSTALLED: &str = "installed a snapshot from a peer";
 
 fn forgetful(options: Options) -> Options {
     options

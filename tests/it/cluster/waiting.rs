@@ -58,7 +58,7 @@ async fn a_first_cluster_says_whom_it_waits_for_until_it_forms() {
     for node in [&mut first, &mut second, &mut third] {
         node.until_ready().await;
     }
-    assert!(!status(&first).await.contains("waits"));
+    assert!(!status(&first).await.contains("waiting: "));
     assert!(Http::get(&first, "/ready").send().await.json().get("waitsFor").is_none());
     Duel::paired(&first).await.ready().await;
 }
@@ -133,8 +133,8 @@ async fn a_node_that_waits_to_be_taken_in_says_how() {
 async fn a_node_that_has_not_started_can_be_drained() {
     let plan = Trio::planned();
     let mut first = plan.options(0).launch();
-    eventually("the control socket", || status(&first), |status| status.contains("waits")).await;
-    assert!(said(&operate(&first, &["drain"]).await).contains("node 1 has ended"));
+    eventually("the control socket", || status(&first), |status| status.contains("waiting: ")).await;
+    assert!(said(&operate(&first, &["drain"]).await).contains("node 1 has exited"));
     assert!(first.died().await.success());
     let none = run_to_end(&["cluster", "status"], &[]).await;
     assert!(refused(&none).contains("--data-dir"));

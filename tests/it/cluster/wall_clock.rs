@@ -85,7 +85,7 @@ async fn a_leader_whose_clock_jumps_changes_no_players_time() {
         asked = duel.attack_once(asked).await;
         for (of, asked) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
             let left = left(of, asked).await;
-            assert!(left > 60.0, "{left} s of 110 are left");
+            assert!(left > 60.0, "{left} s of 110 remain");
         }
     }
     // The next leader continues from the same log time.
@@ -93,8 +93,8 @@ async fn a_leader_whose_clock_jumps_changes_no_players_time() {
     asked = duel.attack_once(asked).await;
     for (of, by) in [(&duel.a, &duel.b), (&duel.b, &duel.a)] {
         let left = left(of, by).await;
-        assert!(left > 60.0, "{left} s of 110 are left");
+        assert!(left > 60.0, "{left} s of 110 remain");
     }
     let chosen: Vec<Value> = duel.b.available().await;
-    assert!(!chosen.is_empty() && asked > 0, "the battle goes on");
+    assert!(!chosen.is_empty() && asked > 0, "the battle continues");
 }

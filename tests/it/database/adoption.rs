@@ -80,7 +80,7 @@ async fn two_players_with_one_address_are_told_to_the_operator_and_not_touched()
     database.sql("insert into players values ('a', 'Ann', 'x@x.co'), ('b', 'Bob', 'x@x.co')");
     let (code, text) = refusal(database.used_by(Options::default())).await;
     assert_eq!(code, Some(1), "{text}");
-    assert!(text.contains("can't make the tables") && text.contains("23505"), "{text}");
+    assert!(text.contains("cannot create the tables") && text.contains("23505"), "{text}");
     assert_eq!(database.sql("select * from players order by id"), "a|Ann|x@x.co\nb|Bob|x@x.co");
     assert_eq!(database.sql("select to_regclass('battle_records') is null"), "t");
 }

@@ -45,7 +45,7 @@ async fn without_its_database_a_node_says_so_and_goes_on_when_it_is_back() {
     eventually("the player", found, |status| *status == StatusCode::OK).await;
     Dial::player(&server, &unknown).open().await.settle().await;
     assert!(
-        server.says("the database does not answer") && server.says("the database answers again")
+        server.says("the database is not responding") && server.says("the database is responding again")
     );
 }
 

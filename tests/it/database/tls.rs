@@ -102,7 +102,7 @@ async fn what_sslmode_wants_of_a_self_made_certificate_is_wanted() {
     for url in [url("verify-full"), url("verify-ca"), elsewhere, url("disable"), by_others] {
         let (code, text) = refusal(options(&url)).await;
         assert_eq!(code, Some(1), "{url}: {text}");
-        assert!(text.contains("can't connect to the database"), "{url}: {text}");
+        assert!(text.contains("cannot connect to the database"), "{url}: {text}");
     }
 
     // A server without TLS is rejected if TLS is required.

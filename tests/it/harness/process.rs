@@ -22,6 +22,8 @@ use super::{DEADLINE, eventually};
 pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_serverv2");
 /// Appears in every panic message: the server's own, and the standard library's before logging is set up.
 const PANIC: &str = "panicked";
+/// Logged after a panic in a battle engine was caught. The panic itself has its own log line, which is checked instead.
+const PANIC_CAUGHT: &str = "the engine panicked";
 
 /// Options for starting a server.
 #[derive(Clone, Default)]
@@ -303,7 +305,7 @@ impl Server {
     pub(crate) async fn terminate(&mut self) -> ExitStatus {
         signal("TERM", self.pid());
         let (process, status) = self.ended().await;
-        let late = process.log.find(|line| line.contains("not closed in time"));
+        let late = process.log.find(|line| line.contains("timed out closing the data directory"));
         assert_eq!(late, None, "the data directory is closed in time");
         status
     }
@@ -439,7 +441,9 @@ impl Drop for Process {
             eprintln!("--- end of the server's log\n{}", self.log.tail());
             return;
         }
-        let is_expected = |line: &str| self.may_panic.iter().any(|telling| line.contains(telling));
+        let is_expected = |line: &str| {
+            line.contains(PANIC_CAUGHT) || self.may_panic.iter().any(|telling| line.contains(telling))
+        };
         if let Some(line) = self.log.find(|line| line.contains(PANIC) && !is_expected(line)) {
             panic!("the server panicked: {line}\n{}", self.log.tail());
         }

@@ -39,7 +39,7 @@ async fn restored(file: &Path, node: u64, options: Options) -> Server {
     let id = node.to_string();
     let text =
         said(&on_folder(folder.path(), &["restore", "--from", path(file), "--node-id", &id]).await);
-    assert!(text.contains(&format!("the data folder of node {node}")), "{text}");
+    assert!(text.contains(&format!("the data directory of node {node}")), "{text}");
     options.on(folder)
 }
 
@@ -75,7 +75,7 @@ async fn a_backup_of_a_live_cluster_starts_a_new_one_and_its_battles_go_on() {
     assert_eq!(fs::metadata(&file).expect("the backup file exists").mode() & 0o777, 0o600);
     let size = fs::metadata(&file).expect("the backup file exists").len();
     let again = refused(&operate(&trio.nodes[0], &backup).await);
-    assert!(again.contains("it is there already"), "{again}");
+    assert!(again.contains("the file already exists"), "{again}");
     assert_eq!(fs::metadata(&file).expect("the backup file exists").len(), size, "the existing file must be unchanged");
     assert_eq!(fs::read_dir(place.path()).expect("list the directory").count(), 1, "no temporary file may remain");
 
@@ -163,7 +163,7 @@ async fn a_folder_that_is_not_empty_is_not_restored_into() {
     let text = refused(&on_folder(node.folder(), &restore).await);
     assert!(text.contains("is not empty") || text.contains("in use"), "{text}");
     let text = refused(&on_folder(place.path(), &restore).await);
-    assert!(text.contains("holds one.backup"), "{text}");
+    assert!(text.contains("contains one.backup"), "{text}");
     let server = restored(&file, 1, Options::default()).await;
     let text = refused(&on_folder(server.folder(), &restore).await);
     assert!(text.contains("is not empty"), "{text}");
@@ -183,7 +183,7 @@ async fn a_folder_is_restored_for_the_node_that_an_environment_file_names() {
     let why = String::from_utf8_lossy(&unlisted.stderr);
     assert!(why.contains("PEERS lists no node 1: 2=game2:18102,3=game3:18102"), "{why}");
     let text = said(&run_to_end(&restore, &[("NODE_ID", "\"3\"\r"), peers]).await);
-    assert!(text.contains("the data folder of node 3"), "{text}");
+    assert!(text.contains("the data directory of node 3"), "{text}");
 }
 
 #[tokio::test]
@@ -205,7 +205,7 @@ async fn a_backup_that_is_cut_or_changed_makes_no_folder() {
         for bytes in [&whole[..at], &flipped] {
             fs::write(&broken, bytes).expect("write the corrupt backup");
             let text = refused(&on_folder(&new, &restore).await);
-            assert!(text.contains("broken.backup can't be restored"), "{text}");
+            assert!(text.contains("cannot restore the backup ") && text.contains("broken.backup: "), "{text}");
             assert!(!new.exists(), "no directory may be created");
         }
     }
@@ -221,15 +221,15 @@ async fn new_behaviour_waits_for_the_operator_and_then_forgets_nodes_that_left()
     let options = lone(7).env("NODE_GONE_AFTER_MS", "1500").env("FAILPOINTS", "crowded=return");
     let mut server = restored(&file, 7, options).await;
     server.restart().await;
-    let due = || async { server.says("switches it on") };
+    let due = || async { server.says("`serverv2 cluster upgrade` to enable it") };
     eventually("log line that an upgrade is available", due, |said| *said).await;
-    let gone = || async { server.says("is counted out") };
+    let gone = || async { server.says("marked an unresponsive node dead") };
     eventually("log line that the old nodes are marked dead", gone, |said| *said).await;
-    assert!(!server.says("is forgotten"), "an older build could not decode that command");
+    assert!(!server.says("forgot a removed node"), "an older build could not decode that command");
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("was 1 and is 7"), "{text}");
-    let forgotten = || async { server.says("a node that has left is forgotten") };
+    assert!(text.contains("feature level from 1 to 7"), "{text}");
+    let forgotten = || async { server.says("forgot a removed node") };
     eventually("removal of the old nodes", forgotten, |said| *said).await;
     let text = said(&operate(&server, &["cluster", "upgrade"]).await);
-    assert!(text.contains("is 7 already"), "{text}");
+    assert!(text.contains("is already 7"), "{text}");
 }

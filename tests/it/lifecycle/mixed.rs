@@ -28,7 +28,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
     duel.ready().await;
     let mut asked = duel.attack_once(-1).await;
     let text = refused(&operate(&trio.nodes[2], &["cluster", "upgrade"]).await);
-    assert!(text.contains("knows behaviour level"), "{text}");
+    assert!(text.contains("supports feature level"), "{text}");
     assert!(text.contains(", not 7: upgrade it first"), "{text}");
 
     for at in 0..2 {
@@ -48,7 +48,7 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
         duel.a.wait_until_asked(turn).await;
     }
     let leader = trio.leader(2).await;
-    let due = || async { trio.nodes[leader].says("switches it on") };
+    let due = || async { trio.nodes[leader].says("`serverv2 cluster upgrade` to enable it") };
     eventually("log line that an upgrade is available", due, |said| *said).await;
     let (end, same) = duel.play(3, asked, true).await;
     assert_eq!(end.data, same.data);
@@ -58,14 +58,14 @@ async fn upgrade_one_by_one(old: impl Fn(Options) -> Options) -> Trio {
 /// Raises the feature level, then checks that an old node is rejected and the others keep working without it.
 async fn raised(trio: &mut Trio) {
     let text = said(&operate(&trio.nodes[0], &["cluster", "upgrade"]).await);
-    assert!(text.contains("and is 7"), "{text}");
+    assert!(text.contains("raised the feature level") && text.contains(" to 7:"), "{text}");
     // Kill the node: a graceful shutdown would write a command that the older build cannot decode from its own Raft
     // log.
     trio.nodes[1].kill9();
     trio.nodes[1].change(PRETEND, "2");
     trio.nodes[1].start_again();
     let refused = || async {
-        [0, 2].map(|at| trio.nodes[at].says("it knows behaviour level 2")).contains(&true)
+        [0, 2].map(|at| trio.nodes[at].says("it supports feature level 2")).contains(&true)
     };
     eventually("rejection of the old node", refused, |said| *said).await;
     assert!(trio.nodes[1].log().find(|line| line.starts_with("READY")).is_none());

@@ -47,7 +47,7 @@ async fn a_new_pack_is_activated_once_every_node_has_it_and_running_battles_keep
     let activate = ["cluster", "activate-pack", "spring"];
     for at in 0..3 {
         let text = refused(&operate(&trio.nodes[at], &activate).await);
-        assert!(text.contains("no pack called \"spring\". Name one of these"), "{text}");
+        assert!(text.contains("no pack matching \"spring\". Specify one of these"), "{text}");
         assert!(trio.nodes[at].terminate().await.success());
         trio.nodes[at].change("PACKS_DIR", folder);
         trio.nodes[at].restart().await;
@@ -66,7 +66,7 @@ async fn a_new_pack_is_activated_once_every_node_has_it_and_running_battles_keep
         duel.a.wait_until_asked(turn).await;
     }
     let text = said(&operate(&trio.nodes[1], &activate).await);
-    assert!(text.contains("new battles are played with builtin"), "{text}");
+    assert!(text.contains("new battles use builtin"), "{text}");
     assert_eq!(hit_points(&duel.a).await, before, "the running battle must keep its pack");
     let new = Duel::paired(&trio.nodes[2]).await;
     new.ready().await;
@@ -80,6 +80,6 @@ async fn a_new_pack_is_activated_once_every_node_has_it_and_running_battles_keep
     trio.nodes[0].start_again();
     let log = trio.nodes[0].log();
     assert_eq!(trio.nodes[0].died().await.code(), Some(1), "{}", log.tail());
-    let why = log.find(|line| line.contains("the cluster refuses this node")).expect("the reason is logged");
+    let why = log.find(|line| line.contains("the cluster rejected this node")).expect("the reason is logged");
     assert!(why.contains("PACKS_DIR"), "{why}");
 }

@@ -33,7 +33,7 @@ async fn a_survivor_goes_on_alone_with_everything_and_the_others_are_shut_out() 
     let asked = on_folder(&folder, &RECOVER[..2]).await;
     assert_eq!(asked.status.code(), Some(2));
     let text = String::from_utf8_lossy(&asked.stdout).into_owned();
-    assert!(text.contains("members 1 2 3") && text.contains("Nothing was done"), "{text}");
+    assert!(text.contains("members 1 2 3") && text.contains("Nothing was changed"), "{text}");
     let text = said(&on_folder(&folder, &RECOVER).await);
     assert!(text.contains(&format!("members {}; last index", survivor + 1)), "{text}");
 
@@ -79,7 +79,7 @@ async fn a_recovery_that_is_killed_in_its_middle_keeps_the_node_off_and_is_done_
         node.start_again();
         let log = node.log();
         assert_eq!(node.died().await.code(), Some(1), "{}", log.tail());
-        let line = log.find(|line| line.contains("was begun and not finished"));
+        let line = log.find(|line| line.contains("was started but not finished"));
         assert!(line.is_some_and(|line| line.contains("recover` on it again")), "{}", log.tail());
     }
     said(&on_folder(node.folder(), &RECOVER).await);
@@ -94,7 +94,7 @@ async fn a_folder_in_use_or_of_nobody_is_not_recovered() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("in use by another process"));
     let empty = tempfile::tempdir().expect("create a temporary directory");
     let refused = on_folder(empty.path(), &RECOVER).await;
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("is no data folder"));
+    assert!(String::from_utf8_lossy(&refused.stderr).contains("is not a data directory of this server: pass"));
     assert_eq!(std::fs::read_dir(empty.path()).expect("list the directory").count(), 0, "no file may be created");
     let _still_serves = Fighter::new(&node, 0).await;
 }
