@@ -145,7 +145,7 @@ fn command() -> Command {
         .help(
             "Start a cluster of this many nodes, each in its own process. They listen on PORT and the following \
              ports, and store their data in node-1, node-2, ... under DATA_DIR (./data). A node that dies is \
-             restarted.\n[default: 1] [allowed: a whole number from 1 to 7]",
+             restarted.\n[default: 1] [allowed: an integer from 1 to 7]",
         );
     Command::new("serverv2")
         .about("A replicated server for two-player, turn-based battles that never loses an acknowledged turn.")
@@ -331,7 +331,7 @@ mod tests {
                 assert!(help.contains(&format!("--{} ", setting.flag)), "{}", setting.flag);
                 assert!(help.contains(&format!("[env: {}] [default: ", setting.name)));
             }
-            assert!(help.contains("[default: 8102] [allowed: a whole number from 0 to 65535"));
+            assert!(help.contains("[default: 8102] [allowed: an integer from 0 to 65535"));
         }
     }
 

@@ -142,7 +142,7 @@ fn listed(all: &Bans) -> String {
             ban.reason.clone(),
         ]
     });
-    table(["banned", "name", "until", "by", "why"], rows.collect())
+    table(["banned", "name", "until", "by", "reason"], rows.collect())
 }
 
 #[cfg(test)]

@@ -163,7 +163,7 @@ fn table(view: &MembersView) -> String {
     if view.is_joint {
         text += "A membership change is incomplete. The next change will complete it.\n";
     }
-    let heads = ["node", "role", "state", "level", "has", "heard", "peer address"];
+    let heads = ["node", "role", "state", "feature level", "last index", "last contact", "peer address"];
     text += &lines(heads, view.members.iter().map(|it| row(view, it)).collect());
     text += "\n";
     if !view.removed.is_empty() {
@@ -184,7 +184,7 @@ fn row(view: &MembersView, member: &MemberView) -> [String; 7] {
         (true, _) if view.leader.is_none() && member.node != view.seen_by => "?",
         (true, _) => "live",
         (false, 0) => "new",
-        (false, _) => "gone",
+        (false, _) => "dead",
     };
     [
         member.node.to_string(),
@@ -234,10 +234,11 @@ mod tests {
             members: vec![member(1, true, true, Some(0)), member(12, false, false, None)],
             removed: vec![2],
         };
-        let expected = "node 1 is the leader in term 3; 1201 entries committed; feature level 1; seen by node 1\nnode  role     \
-         state  level  has   heard     peer address\n1     leader   live   1      1200  0 ms ago  \
-         game1:18102\n12    learner  gone   1      ?     ?         game12:18102\nRemoved ids, which cannot be \
-         reused: [2]";
+        let expected = "node 1 is the leader in term 3; 1201 entries committed; feature level 1; seen by node 1\n\
+            node  role     state  feature level  last index  last contact  peer address\n\
+            1     leader   live   1              1200        0 ms ago      game1:18102\n\
+            12    learner  dead   1              ?           ?             game12:18102\n\
+            Removed ids, which cannot be reused: [2]";
         assert_eq!(table(&view), expected);
     }
 }

@@ -256,6 +256,8 @@ fn rooms_of(rooms: &[RoomRow]) -> String {
     let row = |room: &RoomRow| {
         let [a, b] = room.players.each_ref().map(|player| match &*player.state {
             "here" => player.player_name.clone(),
+            "lost" => format!("{} (disconnected)", player.player_name),
+            "gone" => format!("{} (left)", player.player_name),
             state => format!("{} ({state})", player.player_name),
         });
         let end = room.end.as_ref().map(|end| {
@@ -276,7 +278,7 @@ fn rooms_of(rooms: &[RoomRow]) -> String {
             end.unwrap_or_default(),
         ]
     };
-    let heads = ["room", "state", "player A", "player B", "home", "inputs", "since", "won"];
+    let heads = ["room", "state", "player A", "player B", "coordinator", "inputs", "started", "winner"];
     table(heads, rooms.iter().map(row).collect())
 }
 
@@ -286,7 +288,7 @@ fn players(all: &Players) -> String {
         return head;
     }
     let rows = all.players.iter().map(|player| {
-        let state = if player.is_online { "here" } else { "away" };
+        let state = if player.is_online { "online" } else { "offline" };
         [
             player.player_id.clone(),
             player.player_name.clone(),
@@ -316,7 +318,7 @@ fn queue(all: &Queue) -> String {
     });
     format!(
         "{head}\n{}",
-        table(["name", "player", "rules", "waits", "node", "why"], rows.collect())
+        table(["name", "player", "rule set", "waiting", "node", "reason"], rows.collect())
     )
 }
 
@@ -341,7 +343,7 @@ fn battles_of(battles: &[BattleRow]) -> String {
             battle.started_at.clone(),
         ]
     };
-    let heads = ["battle", "player A", "player B", "won", "end", "lasted", "began"];
+    let heads = ["battle", "player A", "player B", "winner", "reason", "duration", "started"];
     table(heads, battles.iter().map(row).collect())
 }
 

@@ -80,21 +80,25 @@ pub(super) fn with_target(command: Command) -> Command {
         .value_parser(value_parser!(u64).range(1..=3600))
         .default_value("30")
         .help("How long to wait for the command to take effect.");
-    with_folder(command).arg(timeout)
+    let help = "Data directory that the node was started with. With `dev --nodes 3`: ./data/node-1 and so on.\n\
+        [env: DATA_DIR] [default: ./data, or its only subdirectory with a running node, otherwise /var/lib/serverv2]";
+    with_dir_flags(command, help).arg(timeout)
 }
 
-/// Adds the flags that select the data directory, and `--json`.
+/// Adds the flags of an offline command, which uses the data directory as given and does not search for a node.
 pub(super) fn with_folder(command: Command) -> Command {
+    with_dir_flags(command, "Data directory of the node.\n[env: DATA_DIR] [default: ./data]")
+}
+
+/// Adds the flags that select the data directory, and `--json`. `help` describes `--data-dir`.
+fn with_dir_flags(command: Command, help: &'static str) -> Command {
     let flag = SETTINGS.iter().find(|setting| setting.name == DATA_DIR).map_or("", |it| it.flag);
-    let folder = Arg::new(DATA_DIR).long(flag).value_name("FOLDER").help(
-        "Data directory that the node was started with. With `dev --nodes 3`: ./data/node-1 and so on.\n[env: \
-         DATA_DIR] [default: ./data, or its only subdirectory with a running node, otherwise /var/lib/serverv2]",
-    );
+    let folder = Arg::new(DATA_DIR).long(flag).value_name("DIR").help(help);
     let config = Arg::new(CONFIG)
         .long("config")
         .value_name("FILE")
         .value_parser(value_parser!(PathBuf))
-        .help("TOML configuration file that the node was started with.");
+        .help("The node's TOML configuration file.");
     command.args([folder, config, json_flag()]).next_line_help(true)
 }
 

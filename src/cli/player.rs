@@ -101,7 +101,7 @@ pub(super) fn player(about: &PlayerAbout) -> String {
         });
         text += &format!(
             "\n\n{}",
-            table(["session", "node", "from", "since", "auth"], rows.collect())
+            table(["session", "node", "IP address", "since", "auth"], rows.collect())
         );
     }
     if !about.ratings.is_empty() {
@@ -114,7 +114,7 @@ pub(super) fn player(about: &PlayerAbout) -> String {
                 rated.wins.to_string(),
             ]
         });
-        let heads = ["rule set", "rating", "place", "battles", "won"];
+        let heads = ["rule set", "rating", "rank", "battles", "wins"];
         text += &format!("\n\n{}", table(heads, rows.collect()));
     }
     if !about.battles.is_empty() {
@@ -126,7 +126,7 @@ pub(super) fn player(about: &PlayerAbout) -> String {
                 battle.started_at.clone(),
             ]
         });
-        text += &format!("\n\n{}", table(["battle", "against", "result", "began"], rows.collect()));
+        text += &format!("\n\n{}", table(["battle", "opponent", "result", "started"], rows.collect()));
     }
     text
 }

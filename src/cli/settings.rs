@@ -67,7 +67,7 @@ pub(super) fn run(flags: &ArgMatches) -> ExitCode {
         say(&json!(shown.iter().map(row).collect::<Vec<_>>()).to_string());
     } else {
         let row = |it: Shown| [it.name.to_owned(), it.value.unwrap_or_default(), it.origin];
-        say(&table(["setting", "value", "from"], shown.into_iter().map(row).collect()));
+        say(&table(["setting", "value", "source"], shown.into_iter().map(row).collect()));
     }
     // Report errors after printing the settings, since the user may be printing them to debug those errors.
     loaded.map_or_else(|bad| said(flags, &bad), |_| ExitCode::SUCCESS)

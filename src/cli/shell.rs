@@ -29,7 +29,7 @@ pub(super) fn commands() -> [Command; 2] {
         Command::new("man").about("Write the man pages, one per command").arg(
             Arg::new(TO)
                 .long("to")
-                .value_name("FOLDER")
+                .value_name("DIR")
                 .required(true)
                 .value_parser(value_parser!(PathBuf))
                 .help("Output directory, created if it does not exist. View the main page with `man -l` on its serverv2.1."),

@@ -27,7 +27,7 @@ pub(super) struct Ending {
 
 impl fmt::Display for Ending {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let winner = self.winner.as_deref().unwrap_or("nobody");
+        let winner = self.winner.as_deref().unwrap_or("neither player");
         write!(f, "{winner} wins by {} at message #{}", self.reason, self.last)
     }
 }

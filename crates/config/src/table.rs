@@ -21,7 +21,7 @@ const GAME: &str = "Game";
 const REPORTS: &str = "Battle reports";
 const AUTH: &str = "Tokens and rate limits";
 const PAGES: &str = "Pages and bots";
-const LOG: &str = "Log";
+const LOG: &str = "Logging";
 
 const MS: &str = " (milliseconds)";
 const SECONDS: &str = " (seconds)";
@@ -218,7 +218,7 @@ const OWN: &[Setting] = &[
         }),
         "Guest authentication. With `open`, a guest's id is enough to act as that guest, as on the Node server. \
          With `token`, guests are issued tokens and must use them. Note that opponents can see a guest's id."),
-    row("ADMIN_EMAILS", "admin-emails", AUTH, Unset("nobody"),
+    row("ADMIN_EMAILS", "admin-emails", AUTH, Unset("none"),
         list("email addresses", |s, v| {
             emails(v).map(|v| s.auth.admin_emails = v)
         }),

@@ -86,13 +86,13 @@ fn a_list_may_be_an_array_in_the_file() {
 #[test]
 fn a_bad_value_is_refused_with_its_name_its_value_and_what_is_allowed() {
     let rows: &[(&'static str, &str, &str)] = &[
-        ("PORT", "70000", "a whole number from 0 to 65535"),
-        ("PORT", "80x", "a whole number from 0 to 65535"),
-        ("PORT", "-1", "a whole number from 0 to 65535"),
+        ("PORT", "70000", "an integer from 0 to 65535"),
+        ("PORT", "80x", "an integer from 0 to 65535"),
+        ("PORT", "-1", "an integer from 0 to 65535"),
         ("BIND_HOST", "example.org", "an IP address"),
         ("CORS_ORIGIN", "*", "a list of origins"),
         ("CORS_ORIGIN", "http://a/path", "a list of origins"),
-        ("NODE_ID", "0", "a whole number from 1 to 4294967295"),
+        ("NODE_ID", "0", "an integer from 1 to 4294967295"),
         ("CLUSTER_ENABLED", "maybe", "true or false"),
         ("CLUSTER_NAME", "with space", "1 to 64 characters"),
         ("AGENT_BIND", "9102", "an IP address and a port"),
@@ -102,7 +102,7 @@ fn a_bad_value_is_refused_with_its_name_its_value_and_what_is_allowed() {
         ("EMAIL_PROVIDER", "ses", "console or smtp"),
         ("EMAIL_FROM", "nobody", "an email address"),
         ("EMAIL_FROM_NAME", "x".repeat(65).leak(), "1 to 64 characters"),
-        ("SMTP_PORT", "0", "a whole number from 1 to 65535"),
+        ("SMTP_PORT", "0", "an integer from 1 to 65535"),
         ("SMTP_SECURE", "yes", "true or false"),
         ("EMAIL_CODES_PER_ADDRESS", "-1", "0 means no limit"),
         ("LOG_FORMAT", "xml", "pretty or json"),
@@ -138,7 +138,7 @@ fn all_bad_settings_are_reported_at_once() {
 
 #[test]
 fn a_file_that_is_missing_or_no_toml_is_refused() {
-    assert!(refusal(Mode::Dev, &[], &[], Some("port = = 1")).contains("it is no TOML"));
+    assert!(refusal(Mode::Dev, &[], &[], Some("port = = 1")).contains("invalid TOML"));
     assert!(refusal(Mode::Dev, &[], &[], Some("[port]\nx = 1")).contains("PORT is a table"));
     let missing = Sources {
         flags: BTreeMap::new(),
@@ -146,13 +146,13 @@ fn a_file_that_is_missing_or_no_toml_is_refused() {
         file: Some("/nonexistent/serverv2.toml".into()),
     };
     let text = load(Mode::Dev, &missing).unwrap_err().to_string();
-    assert!(text.contains("it can't be read"), "{text}");
+    assert!(text.contains("cannot read the file"), "{text}");
 }
 
 #[test]
 fn a_broken_file_is_named_by_line_without_showing_what_it_holds() {
     let text = refusal(Mode::Run, &[], &[], Some("port = 1\njwt_secret = \"tell nobody\nx = 1"));
-    assert!(text.contains("it is no TOML: line 2: "), "{text}");
+    assert!(text.contains("invalid TOML: line 2: "), "{text}");
     assert!(!text.contains("nobody"), "{text}");
 }
 
@@ -178,9 +178,9 @@ fn nodes_with_peers_must_list_themselves_and_know_where_to_listen() {
     assert_eq!(settings.peers.len(), 3);
     assert_eq!(settings.peer_address().to_string(), "0.0.0.0:18102");
     for (flags, wanted) in [
-        (vec![peers, ("NODE_ID", "4")], "it must list NODE_ID"),
+        (vec![peers, ("NODE_ID", "4")], "it must also list this node's NODE_ID"),
         (vec![peers, ("PORT", "0")], "PEER_BIND must be set"),
-        (vec![("PEERS", "1=a:1,1=b:2")], "different ids"),
+        (vec![("PEERS", "1=a:1,1=b:2")], "distinct ids"),
         (vec![("PEERS", "1=nowhere")], "1=host:port"),
         (vec![peers, ("CLUSTER_ENABLED", "false")], "CLUSTER_ENABLED must not be"),
     ] {
@@ -201,7 +201,7 @@ fn settings_of_one_node_are_refused_where_several_are_started() {
     assert!(check(&[("PORT", "0")]).is_ok());
     assert!(check(&[("PORT", "55533")]).is_ok());
     for (flag, wanted) in [
-        (("PORT", "55534"), "PORT is \"55534\": allowed is at most 55533"),
+        (("PORT", "55534"), "PORT is \"55534\": expected at most 55533"),
         (("NODE_ID", "2"), "NODE_ID must not be set"),
         (("PEER_BIND", "127.0.0.1:1"), "PEER_BIND must not be set"),
         (("AGENT_BIND", "127.0.0.1:1"), "AGENT_BIND must not be set"),
@@ -250,7 +250,7 @@ fn a_relay_is_named_where_mails_are_sent_and_a_user_has_a_password() {
     assert!(text.contains("SMTP_HOST is not set"), "{text}");
     for one in [user, password] {
         let text = refusal(Mode::Dev, &[], &[smtp, ("SMTP_HOST", "mail"), one], None);
-        assert!(text.contains("SMTP_USER and SMTP_PASS belong together"), "{text}");
+        assert!(text.contains("SMTP_USER and SMTP_PASS go together"), "{text}");
         assert!(!text.contains("nobody"), "{text}");
     }
     let env = [smtp, ("SMTP_HOST", "mail"), user, password, ("SMTP_SECURE", "true")];

@@ -434,7 +434,7 @@ fn bad_arguments(event: Event, bad: BadArguments) -> Refusal {
     let details = match (bad, event) {
         (BadArguments::BadRequestId, _) => "INVALID_REQUEST_ID",
         (BadArguments::NotLasting, Event::JoinMatchmaking) => {
-            "Invalid player data: a text holds a NUL character (U+0000)"
+            "Invalid player data: a string contains a NUL character (U+0000)"
         }
         (_, Event::JoinMatchmaking) => "Invalid player data: not readable",
         (_, Event::SubmitPlayerSelection) => "INVALID_SELECTION_DATA",

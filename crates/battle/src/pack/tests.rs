@@ -210,8 +210,8 @@ fn a_broken_pack_is_refused_with_file_line_and_reason() {
 #[test]
 fn what_looks_right_in_a_broken_pack_is_named() {
     for (wrong, hint) in [
-        ("  element:\u{a0}Fire", "is U+00A0 in that line meant? It only looks like a blank"),
-        ("  element：Fire", "is U+FF1A in that line meant? It only looks like `:`"),
+        ("  element:\u{a0}Fire", "the line contains U+00A0, which looks like a space"),
+        ("  element：Fire", "the line contains U+FF1A, which looks like `:`"),
         ("\telement: Fire", "line 4 is indented with a tab, but YAML requires spaces"),
     ] {
         let species = SPECIES.replacen("  element: Fire", wrong, 1);
@@ -271,7 +271,7 @@ fn a_pack_is_the_same_however_its_files_were_saved() {
         SKILLS.as_bytes(),
     );
     let error = error.unwrap_err().to_string();
-    assert!(error.starts_with("d/species.yaml: line 15 is no UTF-8"), "{error}");
+    assert!(error.starts_with("d/species.yaml: line 15 is not valid UTF-8"), "{error}");
 }
 
 #[test]

@@ -139,7 +139,7 @@ fn a_wrong_file_is_refused_with_line_reason_and_the_word_that_was_meant() {
         assert!(error.starts_with(&format!("rulesets/cup.toml:{expected}")), "{error}");
         assert!(!error.contains('\n'), "the error fits on one log line: {error}");
     }
-    assert!(refused(&[("a.toml", "id = “x”")]).ends_with("It only looks like `\"`"));
+    assert!(refused(&[("a.toml", "id = “x”")]).ends_with("which looks like `\"`"));
     let same = refused(&[("a.toml", "id = \"x\""), ("b.toml", "id = \"x\"")]);
     assert_eq!(same, "rulesets/b.toml: a.toml also has the id `x`");
     let default = |id| format!("id = \"{id}\"\ndefault = true");

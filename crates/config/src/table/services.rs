@@ -9,7 +9,7 @@ use crate::setting::Preset::{Always, Unset};
 use crate::setting::{Kind, Setting, list, number, row, secret, text};
 use crate::{Lifetime, MailProvider, Sampler, Secret, traces};
 
-const MAIL: &str = "E-mail";
+const MAIL: &str = "Email";
 const DATABASE: &str = "Database";
 const REDIS: &str = "Redis";
 const TRACES: &str = "Traces";

@@ -85,7 +85,7 @@ fn a_secret_keeps_its_quotes_and_its_line_end_is_told() {
     let jwt = |value| with(Mode::Dev, &[], &[("JWT_SECRET", value)], None).unwrap();
     let quoted = jwt("\"tell nobody\"");
     assert_eq!(quoted.jwt_secret.unwrap().reveal(), "\"tell nobody\"");
-    assert!(quoted.remarks[0].starts_with("JWT_SECRET is given in quotes"), "{:?}", quoted.remarks);
+    assert!(quoted.remarks[0].starts_with("JWT_SECRET is quoted"), "{:?}", quoted.remarks);
 
     let cut = jwt("tell nobody\r");
     assert_eq!(cut.jwt_secret.as_ref().unwrap().reveal(), "tell nobody");
@@ -106,21 +106,21 @@ fn the_byte_order_mark_of_the_file_that_a_secret_was_in_is_no_part_of_it() {
     assert_eq!(of_cluster, Some("\u{feff}tell nobody at all"));
     let others: Vec<&str> = settings.auth.other_secrets().map(Secret::reveal).collect();
     assert_eq!(others, [marked], "other services may have signed with it");
-    let remarked = settings.remarks.iter().filter(|it| it.contains("with a byte order mark"));
+    let remarked = settings.remarks.iter().filter(|it| it.contains("has a leading byte order mark"));
     assert_eq!(remarked.count(), 2, "{:?}", settings.remarks);
 }
 
 #[test]
 fn what_looks_right_in_a_file_that_is_no_toml_is_named() {
     for (file, hint) in [
-        ("port = 1\nnode_id =\u{a0}2", "is U+00A0 in that line meant? It only looks like a blank"),
+        ("port = 1\nnode_id =\u{a0}2", "the line contains U+00A0, which looks like a space"),
         (
             "port = 1\ncluster_name = “game”",
-            "is U+201C in that line meant? It only looks like `\"`",
+            "the line contains U+201C, which looks like `\"`",
         ),
     ] {
         let text = refusal(Mode::Dev, &[], &[], Some(file));
-        assert!(text.contains("it is no TOML: line 2: ") && text.ends_with(hint), "{text}");
+        assert!(text.contains("invalid TOML: line 2: ") && text.ends_with(hint), "{text}");
     }
 }
 

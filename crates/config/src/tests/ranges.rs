@@ -39,9 +39,9 @@ fn ends(setting: &Setting) -> Vec<String> {
         vec![what(1), (1..=count).map(what).collect::<Vec<_>>().join(",")]
     };
     let texts: &[&str] = match (setting.name, setting.allowed()) {
-        (_, allowed) if allowed.starts_with("a number with s, m, h") => LIFETIMES,
-        (_, allowed) if allowed.starts_with("1 to 64 characters out of") => LABELS,
-        (_, allowed) if allowed == "the path of a folder" => FOLDERS,
+        (_, allowed) if allowed.starts_with("a number with the unit s, m, h") => LIFETIMES,
+        (_, allowed) if allowed.starts_with("1 to 64 characters from") => LABELS,
+        (_, allowed) if allowed == "a directory path" => FOLDERS,
         (_, allowed) if allowed.starts_with("an IP address and a port") => ADDRESSES,
         ("CORS_ORIGIN", _) => return many(&|at| format!("https://{at}.example:{at}"), 100),
         ("PEERS", _) => return many(&|at| format!("{at}=host-{at}:65535"), 7),

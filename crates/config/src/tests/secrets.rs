@@ -66,12 +66,12 @@ fn a_file_that_is_missing_or_empty_is_refused_by_its_name_and_never_shown() {
     let refused =
         |name: &'static str| with(Mode::Dev, &[], &[(name, named)], None).unwrap_err().to_string();
     let text = refused("SMTP_PASS_FILE");
-    assert!(text.contains("SMTP_PASS_FILE is ") && text.contains("can't be read"), "{text}");
+    assert!(text.contains("SMTP_PASS_FILE is ") && text.contains("cannot read the file"), "{text}");
     fs::write(&path, "\n").unwrap();
     assert!(refused("REDIS_PASSWORD_FILE").contains("the file is empty"));
     fs::write(&path, "too short").unwrap();
     let text = refused("CLUSTER_SECRET_FILE");
-    assert!(text.contains("CLUSTER_SECRET is (hidden) (from a file of its own"), "{text}");
+    assert!(text.contains("CLUSTER_SECRET is (hidden) (from a secret file"), "{text}");
     assert!(!text.contains("too short"), "{text}");
 }
 

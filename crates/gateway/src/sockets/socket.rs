@@ -125,7 +125,7 @@ impl LocalSocket {
             self.line.rest();
         }
         self.line.tell(push.name(), argument);
-        debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "told");
+        debug!(player.id = %self.session.player, socket.id = %self.id, event = push.name(), "sent an event");
     }
 
     /// Sends a non-game event with a tuple of arguments.

@@ -206,7 +206,7 @@ pub(super) async fn announce(
         return Err(Refusal::new("EVENT_NOT_ALLOWED", text));
     }
     let whom = match to {
-        To::All => "everybody".to_owned(),
+        To::All => "all players".to_owned(),
         To::Player(player) => format!("player {player}"),
         To::Room(room) => format!("room {room}"),
     };

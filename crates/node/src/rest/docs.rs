@@ -39,7 +39,7 @@ const TAGS: [(&str, &str); 9] = [
     ),
     ("Players", "Accounts: create guests, look up players and rename them."),
     ("Tokens", "Access tokens of registered players: refresh, verify and revoke them."),
-    ("E-mail", "Register with an email address and recover an account by email."),
+    ("Email", "Register with an email address and recover an account by email."),
     ("Sessions", "A player's connected clients."),
     ("Rule sets", "The conditions under which players are matched."),
     ("Matchmaking", "Queue status and block lists."),
