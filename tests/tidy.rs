@@ -1,12 +1,12 @@
-//! The house rules that no lint knows. Each failure names the file, the line and the rule.
+//! Checks project conventions that no lint covers. Each failure names the file, the line and the rule.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Longest file, lines: beyond it a file is about more than one thing.
+/// Maximum number of lines in a file. A longer file probably covers more than one subject.
 const LINES_MAX: usize = 450;
 
-/// Names of Socket.IO events that mean nothing else anywhere.
+/// Socket.IO event names that are not also used for anything else.
 const EVENTS: &[&str] = &[
     "joinMatchmaking",
     "cancelMatchmaking",
@@ -32,7 +32,7 @@ const EVENTS: &[&str] = &[
 ];
 
 struct Source {
-    /// Path from the root of the repository.
+    /// Path relative to the repository root.
     path: String,
     text: String,
 }
@@ -53,12 +53,12 @@ fn sources() -> Vec<Source> {
     for folder in ["src", "crates", "raft", "storage", "tests", "chaos"] {
         walk(root, &root.join(folder), &mut found);
     }
-    assert!(found.len() > 10, "the sources are where this test looks for them");
+    assert!(found.len() > 10, "too few source files found: have they moved?");
     found
 }
 
 fn walk(root: &Path, folder: &Path, found: &mut Vec<Source>) {
-    // A folder may not exist yet.
+    // The directory may not exist.
     let Ok(entries) = fs::read_dir(folder) else { return };
     let mut paths: Vec<PathBuf> =
         entries.filter_map(Result::ok).map(|entry| entry.path()).collect();
@@ -66,7 +66,7 @@ fn walk(root: &Path, folder: &Path, found: &mut Vec<Source>) {
     for path in paths {
         let name = path
             .file_name()
-            .expect("an entry of a folder has a name")
+            .expect("a directory entry has a name")
             .to_string_lossy()
             .into_owned();
         if name.starts_with('.') || name == "node_modules" || name == "target" {
@@ -75,10 +75,10 @@ fn walk(root: &Path, folder: &Path, found: &mut Vec<Source>) {
         if path.is_dir() {
             walk(root, &path, found);
         } else if name.ends_with(".rs") {
-            let text = fs::read_to_string(&path).expect("a source is readable text");
+            let text = fs::read_to_string(&path).expect("a source file is valid UTF-8");
             let path = path
                 .strip_prefix(root)
-                .expect("the walk began at the root")
+                .expect("the path is under the root")
                 .to_string_lossy()
                 .into_owned();
             found.push(Source { path, text });
@@ -86,7 +86,7 @@ fn walk(root: &Path, folder: &Path, found: &mut Vec<Source>) {
     }
 }
 
-/// Fails with all violations at once.
+/// Asserts that there are no violations, and lists all of them otherwise.
 fn none(rule: &str, violations: &[String]) {
     assert!(violations.is_empty(), "{rule}:\n  {}", violations.join("\n  "));
 }
@@ -98,7 +98,7 @@ fn every_file_says_first_what_it_is_for() {
         .filter(|source| !source.text.starts_with("//! "))
         .map(|source| source.path)
         .collect();
-    none("these files do not begin with a module doc", &silent);
+    none("these files do not start with a module doc comment", &silent);
 }
 
 #[test]
@@ -109,12 +109,12 @@ fn no_file_is_longer_than_its_subject() {
         .filter(|(_, lines)| *lines > LINES_MAX)
         .map(|(source, lines)| format!("{}: {lines} lines", source.path))
         .collect();
-    none("these files are too long, split them by subject", &long);
+    none("these files are too long: split them by subject", &long);
 }
 
 #[test]
 fn nothing_is_left_for_later_in_a_comment() {
-    // Written in two parts, so that this file keeps its own rule.
+    // Each marker is split in two, so that this file passes the check.
     let words = [
         concat!("FIX", "ME"),
         concat!("TO", "DO"),
@@ -132,13 +132,13 @@ fn nothing_is_left_for_later_in_a_comment() {
             }
         }
     }
-    none("do it now, or file an issue", &found);
+    none("unfinished work: finish it or file an issue", &found);
 }
 
 #[test]
 fn event_names_stand_in_one_file() {
     let mut found = Vec::new();
-    // The demo is a client, and clients of ours share nothing with the server.
+    // The demo is exempt: it is a client, and our clients share no code with the server.
     let server = |path: &str| {
         is_server_source(path)
             && path != "crates/base/src/events.rs"
@@ -157,9 +157,9 @@ fn event_names_stand_in_one_file() {
 
 #[test]
 fn every_route_is_described_where_it_is_handled() {
-    // Routes of the described table come by `.routes(routes!(…))`. Without a description are the documents
-    // themselves, what a starting node answers at some of the same paths, the control socket, and pages with what they ask
-    // for.
+    // Documented routes are added with `.routes(routes!(…))`. These are exempt: the API documents themselves, the
+    // responses of a starting node at some of the same paths, the control socket, and the web pages with the routes
+    // that they call.
     let apart = [
         "crates/node/src/rest/docs.rs",
         "crates/node/src/rest/starting.rs",
@@ -186,7 +186,7 @@ fn every_route_is_described_where_it_is_handled() {
             }
         }
     }
-    none("a route needs its `utoipa::path`", &found);
+    none("these routes need a `utoipa::path` attribute", &found);
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn each_engine_is_named_by_one_crate() {
             }
         }
     }
-    none("this crate must not know that library", &found);
+    none("these libraries must not be used outside the crate that wraps them", &found);
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn the_machine_reads_no_clock_and_touches_nothing() {
             }
         }
     }
-    none("everything comes to the machine inside a proposal", &found);
+    none("the state machine must be deterministic: pass all input in a proposal", &found);
 }
 
 #[test]
@@ -247,14 +247,14 @@ fn no_line_names_a_place_on_one_machine() {
             }
         }
     }
-    none("paths are settings, or temporary", &found);
+    none("host-specific paths: use a setting or a temporary directory", &found);
 }
 
 #[test]
 fn no_server_has_anything_of_the_simulation() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let read = |path: &str| fs::read_to_string(root.join(path)).expect("it is there");
-    // Where it is asked for, it comes into everything that is built together with that.
+    let read = |path: &str| fs::read_to_string(root.join(path)).expect("read the file");
+    // Cargo unifies features: if one crate enables `simulation`, every crate in the same build gets it.
     for manifest in
         ["Cargo.toml", "raft/Cargo.toml", "raft/machine/Cargo.toml", "storage/Cargo.toml"]
     {
@@ -265,21 +265,25 @@ fn no_server_has_anything_of_the_simulation() {
             if manifest == "raft/Cargo.toml" { &["simulation = []"] } else { &[] };
         assert_eq!(found, declared, "{manifest}");
     }
-    let binary = fs::read(env!("CARGO_BIN_EXE_serverv2")).expect("the server is built");
+    let binary = fs::read(env!("CARGO_BIN_EXE_serverv2")).expect("read the server binary");
     let sources = ["disk/simulated.rs", "disk.rs"].map(|file| read(&format!("raft/src/{file}")));
-    for words in ["the disk is gone", "the snapshot is not whole", "a snapshot of another disk"] {
+    for words in [
+        "the disk has stopped",
+        "the snapshot's checksum or record count does not match",
+        "the snapshot belongs to a different kind of disk",
+    ] {
         assert!(
             sources.iter().any(|source| source.contains(words)),
-            "the simulation says: {words}"
+            "the simulation no longer has this message: {words}"
         );
-        assert_eq!(memchr::memmem::find(&binary, words.as_bytes()), None, "{words}");
+        assert_eq!(memchr::memmem::find(&binary, words.as_bytes()), None, "found in the server: {words}");
     }
 }
 
 #[test]
 fn the_simulation_compiles_the_same_library() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let read = |path: &str| fs::read_to_string(root.join(path)).expect("it is there");
+    let read = |path: &str| fs::read_to_string(root.join(path)).expect("read the file");
     let (real, simulated) = (read("raft/Cargo.toml"), read("raft/sim/Cargo.toml"));
     let dependencies = real.lines().skip_while(|line| *line != "[dependencies]").skip(1);
     for line in dependencies.take_while(|line| !line.is_empty()) {
@@ -290,26 +294,26 @@ fn the_simulation_compiles_the_same_library() {
 #[test]
 fn what_the_page_of_failures_says_is_shown_by_a_test_is() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let text = fs::read_to_string(root.join("docs/failures.md")).expect("it is there");
+    let text = fs::read_to_string(root.join("docs/failures.md")).expect("read the page");
     let rows: Vec<&str> = text
         .lines()
         .filter(|line| line.starts_with("| ") && !line.starts_with("| What happens |"))
         .collect();
-    assert!(rows.len() > 10, "the tables are where this test looks for them");
+    assert!(rows.len() > 10, "too few table rows found in docs/failures.md");
     let sources = sources();
     for row in rows {
         let shown = row.trim_end_matches([' ', '|']).rsplit('|').next().unwrap_or_default();
         let names: Vec<&str> = shown.split('`').skip(1).step_by(2).collect();
-        assert!(!names.is_empty(), "no test is named: {row}");
+        assert!(!names.is_empty(), "this row names no test: {row}");
         for name in names {
             let is_there = root.join(name).is_file()
                 || sources.iter().any(|source| source.text.contains(&format!("fn {name}")));
-            assert!(is_there, "docs/failures.md names `{name}`, which is not there");
+            assert!(is_there, "docs/failures.md names `{name}`, which does not exist");
         }
     }
 }
 
-/// Errors with which a server refuses to start, or ends.
+/// Files that define the errors with which a server refuses to start or exits.
 const ENDS: &[&str] = &[
     "crates/stores/src/credentials/secret.rs",
     "crates/battle/src/engines.rs",
@@ -323,7 +327,7 @@ const ENDS: &[&str] = &[
     "storage/src/error.rs",
 ];
 
-/// Where codes for clients and operators come from.
+/// Paths that define error codes for clients and operators.
 const CODES: &[&str] = &[
     "crates/battle/src/team.rs",
     "crates/node/src/pages/console.rs",
@@ -338,20 +342,23 @@ const CODES: &[&str] = &[
 #[test]
 fn whatever_wakes_somebody_is_explained() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let page = fs::read_to_string(root.join("docs/troubleshooting.md")).expect("it is there");
-    // A text may go on in the next line there.
+    let page = fs::read_to_string(root.join("docs/troubleshooting.md")).expect("read the page");
+    // Normalise whitespace, because a message may be wrapped across lines.
     let page = page.split_whitespace().collect::<Vec<_>>().join(" ");
     let is_server = |path: &str| {
         let ours = ["src/", "crates/", "raft/src/", "raft/machine/src/", "storage/src/"];
         ours.iter().any(|folder| path.starts_with(folder)) && !path.contains("tests")
     };
+    let sources = sources();
+    let defines_macro = |it: &Source| it.text.contains(concat!("macro_rules! ", "log_limited"));
+    assert!(sources.iter().any(defines_macro), "`log_limited!` not found: was it renamed?");
     let (mut missing, mut seen) = (Vec::new(), 0);
-    for source in sources().iter().filter(|source| is_server(&source.path)) {
+    for source in sources.iter().filter(|source| is_server(&source.path)) {
         let is_in = |paths: &[&str]| paths.iter().any(|path| source.path.starts_with(path));
         let text = source.text.split("mod tests {").next().unwrap_or_default();
         let lines = text.lines().filter(|line| !line.trim_start().starts_with("//"));
         let text = lines.collect::<Vec<_>>().join("\n");
-        let mut calls = vec!["warn!(", "error!(", "seldom!(warn", "seldom!(error"];
+        let mut calls = vec!["warn!(", "error!(", "log_limited!(warn", "log_limited!(error"];
         if is_in(ENDS) {
             calls.push("#[error(");
         }
@@ -370,11 +377,12 @@ fn whatever_wakes_somebody_is_explained() {
             }
         }
     }
-    assert!(seen > 200, "the texts are where this test looks for them");
-    none("docs/troubleshooting.md does not say what these mean", &missing);
+    assert!(seen > 200, "too few messages found: have the sources moved?");
+    none("docs/troubleshooting.md does not explain these messages and codes", &missing);
 }
 
-/// The longest piece of the texts in a macro's parentheses that is always the same; `call` begins behind the first one.
+/// Returns the longest placeholder-free part of the string literals in a macro call. `call` starts after the opening
+/// parenthesis.
 fn longest_text(call: &str) -> String {
     let (mut texts, mut text, mut open) = (Vec::new(), None::<String>, 1);
     let mut letters = call.chars().peekable();

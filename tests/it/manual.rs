@@ -28,11 +28,7 @@ const UPGRADE: &str = "docs/upgrade.md";
 /// The hosts named in the manual.
 const MACHINES: [&str; 6] = ["game1", "game2", "game3", "game4", "new1", "new3"];
 /// Prefixes of documented commands that these tests do not run, with the reason.
-const NOT_RUN: [(&str, &str); 3] = [
-    ("make ", "it builds the project and runs the tests"),
-    ("sudo apt install ", "covered by `make package-test`"),
-    ("sudo systemctl enable ", "covered by `make package-test`"),
-];
+const NOT_RUN: [(&str, &str); 1] = [("make ", "it builds the project and runs the tests")];
 /// Prefixes that are stripped from commands.
 const BEFORE: [&str; 5] = [
     "until ",

@@ -46,17 +46,17 @@ async fn who_plays_who_waits_and_what_happened_is_asked_by_command() {
 
     let queue = asked(&server, &["queue", "list"]).await;
     assert_eq!(queue["tickets"][0]["playerId"], json!(waiting.id));
-    assert_eq!(queue["tickets"][0]["why"], "nobody else waits");
+    assert_eq!(queue["tickets"][0]["why"], "no other player is waiting");
     said(&operate(&server, &["queue", "show", &waiting.id]).await);
     let away = refused(&operate(&server, &["queue", "show", &duel.a.id]).await);
-    assert!(away.contains("a battle goes on"), "{away}");
+    assert!(away.contains("a battle is in progress"), "{away}");
 
     let players = asked(&server, &["player", "list"]).await;
     assert_eq!(players["total"], 3);
     let player = asked(&server, &["player", "show", &duel.a.id]).await;
     assert_eq!((&player["roomId"], &player["isRegistered"]), (&json!(duel.room), &json!(false)));
     let nobody = refused(&operate(&server, &["player", "show", "no such one"]).await);
-    assert!(nobody.contains("no player has the id or the name"), "{nobody}");
+    assert!(nobody.contains("no player has the id or name"), "{nobody}");
 
     duel.a.submit(&duel.a.surrender()).await;
     duel.b.client.event("roomClosed").await;
@@ -83,7 +83,7 @@ async fn a_room_is_closed_without_a_winner_and_a_player_is_disconnected_by_comma
     said(&operate(&server, &["player", "kick", &duel.a.id]).await);
     duel.a.client.closed_within(DEADLINE).await;
     assert!(!duel.b.client.is_closed());
-    server.tells("was disconnected by 1 of 1 nodes").await;
+    server.tells("was disconnected on 1 of 1 nodes").await;
 }
 
 #[tokio::test]
@@ -91,14 +91,14 @@ async fn two_players_are_kept_apart_by_command_and_the_queue_says_so() {
     let server = Server::start().await;
     let (a, b) = (Fighter::new(&server, 0).await, Fighter::new(&server, 1).await);
     let blocked = said(&operate(&server, &["player", "block", &a.id, &b.id]).await);
-    assert!(blocked.contains("not paired from now on"), "{blocked}");
+    assert!(blocked.contains("will no longer be matched"), "{blocked}");
     assert_eq!(asked(&server, &["player", "show", &a.id]).await["blocked"][0]["playerId"], b.id);
     let away = said(&operate(&server, &["queue", "explain", &a.id]).await);
     assert!(away.contains("is not in the queue"), "{away}");
     a.join().await;
     b.join().await;
     let told = said(&operate(&server, &["queue", "explain", &a.id]).await);
-    for part in ["The player has waited", "One other player waits there", "all others are blocked"]
+    for part in ["The player has waited", "One other player is in this queue", "all other tickets are blocked"]
     {
         assert!(told.contains(part), "{part}: {told}");
     }

@@ -113,7 +113,7 @@ async fn a_node_whose_log_reader_hangs_goes_on_and_tells_what_was_lost() {
     server.serves_and_counts().await;
     let telling = std::thread::spawn(move || {
         let mut lines = BufReader::new(errors).lines().map_while(Result::ok);
-        lines.find(|line| line.contains("log lines were lost"))
+        lines.find(|line| line.contains("log lines were dropped"))
     });
     let told = async || telling.is_finished();
     eventually("log line about dropped lines", told, |told| *told).await;

@@ -98,7 +98,7 @@ async fn an_operator_does_the_same_by_command(kept: Kept) {
     assert!(again.contains("exists"), "an existing file is not overwritten: {again}");
 
     let asked = refused(&operate(&server, &["player", "erase", &ann]).await);
-    assert!(asked.contains("would be erased for ever"), "{asked}");
+    assert!(asked.contains("would be erased permanently"), "{asked}");
     assert!(!duel.a.client.is_closed());
     let erased = said(&operate(&server, &["player", "erase", &ann, "--yes"]).await);
     assert!(erased.contains("one battle stays in an opponent's list"), "{erased}");

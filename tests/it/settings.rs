@@ -91,7 +91,7 @@ async fn a_bad_setting_is_refused_with_its_name_its_value_and_what_is_allowed() 
             let text = String::from_utf8_lossy(&output.stderr).into_owned();
             assert!(!output.status.success(), "{name}={value} was accepted");
             assert!(
-                text.contains(name) && text.contains(value) && text.contains("allowed"),
+                text.contains(name) && text.contains(value) && text.contains(": expected "),
                 "{name}={value}: {text}"
             );
         }
@@ -122,7 +122,7 @@ async fn in_cluster_mode_it_does_not_start_without_its_secrets() {
     let output =
         run_to_end(&["run", "--port", "0"], &[("JWT_SECRET", "s3cret-s3cret-s3cret")]).await;
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(!output.status.success() && text.contains("CLUSTER_SECRET"), "off loopback: {text}");
+    assert!(!output.status.success() && text.contains("CLUSTER_SECRET"), "non-loopback address: {text}");
 }
 
 #[tokio::test]
@@ -213,8 +213,8 @@ async fn an_environment_as_platforms_and_env_files_make_it_starts_a_server_that_
     for said in [
         "REDIS_PORT is ignored",
         "SMTP_PORT is ignored",
-        "JWT_SECRET is given with a carriage return at its end",
-        "GRPC_BIND_ADDRESS of the existing server: ignored",
+        "JWT_SECRET has a trailing carriage return",
+        "GRPC_BIND_ADDRESS (Node server): ignored",
     ] {
         assert!(server.says(said), "{said}: {}", server.log().tail());
     }
@@ -240,7 +240,7 @@ async fn a_service_manager_is_told_when_the_server_listens_serves_and_stops() {
         }
     };
     hear("READY=1").await;
-    hear("STATUS=node 1 takes players").await;
+    hear("STATUS=node 1 is accepting players").await;
     hear("WATCHDOG=1").await;
     server.terminate().await;
     hear("STOPPING=1").await;
@@ -250,7 +250,7 @@ async fn a_service_manager_is_told_when_the_server_listens_serves_and_stops() {
 async fn settings_are_checked_and_printed_without_starting_anything() {
     let check = |args: &'static [&'static str]| run_to_end(args, &[("JWT_SECRET", "tell nobody")]);
     let fine = check(&["config", "check", "--bind-host", "127.0.0.1"]).await;
-    assert_eq!((fine.status.code(), &*fine.stdout), (Some(0), &b"the settings are fine\n"[..]));
+    assert_eq!((fine.status.code(), &*fine.stdout), (Some(0), &b"the settings are valid\n"[..]));
     let bad = check(&["config", "check", "--port", "x"]).await;
     assert_eq!(bad.status.code(), Some(2));
     assert!(String::from_utf8_lossy(&bad.stderr).contains("PORT is \"x\""));

@@ -86,7 +86,7 @@ async fn a_node_that_cannot_start_ends_them_all() {
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(1), "{text}");
     // The next port may also be in use, by another test's server.
-    assert!(text.contains("ended before it was ready") && text.contains(&port), "{text}");
+    assert!(text.contains("exited before it was ready") && text.contains(&port), "{text}");
 }
 
 #[tokio::test]

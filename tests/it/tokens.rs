@@ -64,13 +64,13 @@ pub(crate) async fn refusal(dial: Dial) -> String {
 /// Waits until the server disconnects this client explicitly, after which it does not reconnect automatically.
 pub(crate) async fn is_dismissed(client: &Client) {
     let why = client.closed_within(DEADLINE).await;
-    assert!(why.contains("said goodbye"), "{why}");
+    assert!(why.contains("the server disconnected"), "{why}");
 }
 
 /// Waits until this client loses its connection, after which it would reconnect to another node.
 pub(crate) async fn is_cut(client: &Client) {
     let why = client.closed_within(DEADLINE).await;
-    assert!(!why.contains("said goodbye"), "{why}");
+    assert!(!why.contains("the server disconnected"), "{why}");
 }
 
 wherever_players_are_kept! {

@@ -120,5 +120,5 @@ async fn a_collector_that_is_away_costs_players_nothing() {
     let duel = Duel::started(&server).await;
     duel.a.submit(&duel.a.surrender()).await;
     duel.b.client.event("roomClosed").await;
-    server.tells("traces are not taken, and lost").await;
+    server.tells("trace export failed; dropping spans").await;
 }

@@ -114,11 +114,11 @@ fn each_limit_is_on_its_page() {
 fn no_bound_of_the_cluster_is_left_out() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let read = |path: &Path| fs::read_to_string(path).expect("the source file exists");
-    let bounds = read(&root.join("raft/machine/tests/limits.rs"));
+    let bounds = read(&root.join("raft/machine/src/limits.rs"));
     let names =
         bounds.lines().filter_map(|line| line.strip_prefix("pub const ")?.split(':').next());
     let names: Vec<&str> = names.collect();
-    assert!(names.len() > 50, "the bounds are still defined in raft/machine/src/limits.rs");
+    assert!(names.len() > 50, "too few bounds found: have they moved?");
     let rows = fs::read_dir(root.join("tests/limits")).expect("tests/limits exists").flatten();
     let rows: String = rows.map(|file| read(&file.path())).collect();
     let is_named = |name: &&str| {
@@ -127,9 +127,9 @@ fn no_bound_of_the_cluster_is_left_out() {
     let missing: Vec<_> = names.iter().filter(|name| !is_named(name)).collect();
     assert!(
         missing.is_empty(),
-        "these have no row in tests/limits/. If no client, file or peer can reach one, tests/limits/internal.rs says \
-         why: {missing:?}"
+        "these bounds have no row in tests/limits/. If no client, file or peer can reach one, list it with the reason \
+         in tests/limits/internal.rs: {missing:?}"
     );
     let stale = internal::BOUNDS.iter().filter(|(name, _)| !names.contains(name));
-    assert_eq!(stale.count(), 0, "tests/limits/internal.rs names a bound that is gone");
+    assert_eq!(stale.count(), 0, "tests/limits/internal.rs lists a bound that no longer exists");
 }

@@ -83,7 +83,7 @@ async fn the_lead_goes_to_whom_the_operator_says() {
     let trio = Trio::start().await;
     for to in [2, 3, 1] {
         let said = cluster(&trio.nodes[0], &["transfer-leader", &to.to_string()]).await;
-        assert!(said.contains(&format!("node {to} leads")), "{said}");
+        assert!(said.contains(&format!("node {to} is the leader")), "{said}");
         assert_eq!(trio.leader(0).await, to - 1);
     }
     let said = cluster(&trio.nodes[1], &["transfer-leader", "1"]).await;
@@ -92,7 +92,8 @@ async fn the_lead_goes_to_whom_the_operator_says() {
     assert_ne!(trio.leader(0).await, 0);
     let table = cluster(&trio.nodes[2], &["status"]).await;
     assert_eq!(table.matches("live").count(), 3, "{table}");
-    assert_eq!(table.matches("leader").count(), 1, "{table}");
+    // The first line also names the leader.
+    assert_eq!(table.lines().skip(1).filter(|row| row.contains("leader")).count(), 1, "{table}");
 }
 
 #[tokio::test]

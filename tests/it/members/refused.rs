@@ -23,7 +23,7 @@ async fn no_majority_of_live_voters_is_given_away() {
     trio.nodes[dead].kill9();
     let asked = &trio.nodes[other];
     for change in ["remove", "demote"] {
-        let text = "there would be 2 voters, and 1 of them live";
+        let text = "would leave 2 voters, of which only 1 are live";
         refuses(asked, &[change, &lives], "QUORUM_LOST", text).await;
         refuses(asked, &[change, &leads], "QUORUM_LOST", text).await;
     }
@@ -42,13 +42,13 @@ async fn strangers_are_not_taken_in_and_absent_nodes_get_no_vote() {
     let mut trio = Trio::start().await;
     let asked = &trio.nodes[0];
     for change in ["promote", "demote", "remove", "transfer-leader"] {
-        refuses(asked, &[change, "9"], "NODE_UNKNOWN", "which has [1, 2, 3]").await;
+        refuses(asked, &[change, "9"], "NODE_UNKNOWN", "whose members are [1, 2, 3]").await;
     }
     let nobody = Port::take();
     let place = format!("9=127.0.0.1:{}", nobody.number);
-    refuses(asked, &["add", &place], "NODE_UNREACHABLE", "can't be reached").await;
+    refuses(asked, &["add", &place], "NODE_UNREACHABLE", "is unreachable at").await;
     let place = format!("9=127.0.0.1:{}", trio.peer_port(1));
-    refuses(asked, &["add", &place], "NODE_FOREIGN", "node 2 answers where node 9").await;
+    refuses(asked, &["add", &place], "NODE_FOREIGN", "reached node 2 instead of node 9").await;
     let member = format!("2=127.0.0.1:{}", trio.peer_port(1));
     assert!(cluster(asked, &["add", &member]).await.contains("nothing to do"));
 
@@ -64,7 +64,7 @@ async fn strangers_are_not_taken_in_and_absent_nodes_get_no_vote() {
 
     let mut four = join(&mut trio, 4, 0).await;
     four.kill9();
-    refuses(&trio.nodes[1], &["promote", "4"], "NODE_UNREACHABLE", "is it running").await;
+    refuses(&trio.nodes[1], &["promote", "4"], "NODE_UNREACHABLE", "check that it is running").await;
     assert_eq!(voters(&trio.nodes[0]).await, [1, 2, 3]);
 }
 
@@ -101,13 +101,13 @@ async fn a_node_that_does_not_know_where_it_is_reached_takes_nobody_in() {
     let newcomer = trio.newcomer(4);
     let _joining = newcomer.options.launch();
     listens(&newcomer.place).await;
-    refuses(&lone, &["add", &newcomer.place], "NO_ADDRESS", "give it PEERS").await;
+    refuses(&lone, &["add", &newcomer.place], "NO_ADDRESS", "restart the node with PEERS").await;
 }
 
 #[tokio::test]
 async fn a_node_for_development_stands_alone() {
     let server = Server::start().await;
-    refuses(&server, &["add", "2=127.0.0.1:1"], "ALONE", "listens to no peers").await;
+    refuses(&server, &["add", "2=127.0.0.1:1"], "ALONE", "does not listen for peers").await;
     let table = cluster(&server, &["status"]).await;
-    assert!(table.contains("node 1 leads"), "{table}");
+    assert!(table.contains("node 1 is the leader"), "{table}");
 }

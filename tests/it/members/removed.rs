@@ -71,12 +71,12 @@ async fn a_node_whose_disk_was_wiped_is_replaced_under_a_new_id() {
     let lost = (leader + 1) % 3;
     trio.nodes[lost].kill9();
     trio.nodes[lost].start_afresh();
-    let why = "Start the new folder under a new node id";
+    let why = "Start the new directory under a new node id";
     let says = || async { trio.nodes[lost].says(why) };
     eventually("log line with the remedy", says, |says| *says).await;
     let place = format!("{}=127.0.0.1:{}", lost + 1, trio.peer_port(lost));
     let why = refused(&operate(&trio.nodes[leader], &["cluster", "add", &place]).await);
-    assert!(why.contains("NODE_FOREIGN") && why.contains("has another data folder"), "{why}");
+    assert!(why.contains("NODE_FOREIGN") && why.contains("has a different data directory"), "{why}");
     trio.nodes[lost].kill9();
 
     let four = join(&mut trio, 4, leader).await;

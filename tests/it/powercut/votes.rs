@@ -160,7 +160,7 @@ impl Votes {
 
 /// Returns the vote that a node logged as recovered at startup.
 fn found(node: &Server) -> Vote {
-    let line = node.log().find(|line| line.contains("the data folder is open"));
+    let line = node.log().find(|line| line.contains("opened the data directory"));
     let line = line.expect("the node logs its recovered state");
     let line: Value = serde_json::from_str(&line).expect("the log line is JSON");
     Vote::read(&line["raft.vote_term"], &line["raft.vote_node"])

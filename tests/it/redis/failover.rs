@@ -115,13 +115,13 @@ async fn a_replica_that_stays_one_is_read_and_looked_at_again_now_and_then() {
     while seen.len() < 4 {
         seen.insert(subscribers(&other).await);
     }
-    assert_eq!(server.log().count("Redis takes no writes"), 1);
-    assert_eq!(server.log().count("Redis is there"), 1);
+    assert_eq!(server.log().count("Redis is rejecting writes"), 1);
+    assert_eq!(server.log().count("connected to Redis"), 1);
 
     let () = other.ask(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
     until(&server, "healthy").await;
     // Log lines are written asynchronously, by another thread.
-    let said = || async { server.says("Redis takes writes again") };
+    let said = || async { server.says("Redis is accepting writes again") };
     eventually("the log line about accepting writes again", said, |said| *said).await;
 }
 
@@ -132,7 +132,7 @@ async fn of_several_servers_the_one_that_takes_writes_is_used() {
     let url = format!("redis://127.0.0.1:{},127.0.0.1:{}", other.port(), one.port());
     let server = Options::default().env("REDIS_URL", &url).start().await;
     mirrored(&one).await;
-    assert!(!server.says("Redis takes no writes"));
+    assert!(!server.says("Redis is rejecting writes"));
 
     let () = other.ask(redis::cmd("REPLICAOF").arg("NO").arg("ONE"));
     follow(&one, &other).await;
@@ -157,7 +157,7 @@ async fn a_cluster_of_one_that_does_not_know_its_address_has_the_whole_mirror() 
     let (redis, _bus) = cluster_of_one().await;
     let server = Options::default().env("REDIS_URL", redis.url()).start().await;
     mirrored(&redis).await;
-    assert_eq!(server.log().count("Redis is away"), 0);
+    assert_eq!(server.log().count("Redis is unreachable"), 0);
 }
 
 /// The ACL permissions that the README requires.
@@ -186,7 +186,7 @@ async fn a_user_with_the_rights_that_the_readme_names_is_enough_also_in_a_cluste
         let server = Options::default().env("REDIS_URL", &url).start().await;
         mirrored(&redis).await;
         until(&server, "healthy").await;
-        assert_eq!(server.log().count("may not do"), 0);
+        assert_eq!(server.log().count("lacks a required permission"), 0);
         drop(server);
 
         // Without permission for INFO, the server type is detected in another way, and the missing permission is
@@ -195,7 +195,7 @@ async fn a_user_with_the_rights_that_the_readme_names_is_enough_also_in_a_cluste
         let url = user(&redis, "plain", &RIGHTS);
         let server = Options::default().env("REDIS_URL", &url).start().await;
         mirrored(&redis).await;
-        assert_eq!(server.log().count("Redis is away"), 0);
+        assert_eq!(server.log().count("Redis is unreachable"), 0);
         assert_eq!(server.log().count("'info'"), usize::from(!is_cluster));
     }
 }

@@ -67,7 +67,7 @@ async fn beside(cluster: &ThreeMasters) -> Server {
 
 async fn goes_on(server: &Server) {
     assert_eq!(Http::get(server, "/ready").send().await.status, 200);
-    assert_eq!(server.log().count("Redis is away"), 0);
+    assert_eq!(server.log().count("Redis is unreachable"), 0);
 }
 
 #[tokio::test]

@@ -126,7 +126,7 @@ async fn a_node_that_gets_a_snapshot_has_the_reports_in_it() {
     };
     eventually("purged logs", forgotten, |purged| *purged > known).await;
     trio.nodes[away].restart().await;
-    let installed = || async { trio.nodes[away].says("a peer's snapshot is installed") };
+    let installed = || async { trio.nodes[away].says("installed a snapshot from a peer") };
     eventually("a snapshot", installed, |installed| *installed).await;
     let same: Value = last_report(&trio.nodes[away], &duel.a.id).await;
     assert_eq!(same, report);
