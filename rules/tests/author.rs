@@ -151,7 +151,7 @@ fn each_kind_of_fault_is_found_and_shown_by_a_battle_of_a_few_steps() {
         (
             "words[viewer] ?? null",
             "coins < 6 ? words.join('-') : null",
-            |wrong| matches!(wrong, Wrong::Shown { place, .. } if place == "his view at word"),
+            |wrong| matches!(wrong, Wrong::Shown { place, .. } if place == "their view at word"),
             3,
         ),
         (
@@ -223,12 +223,12 @@ fn what_is_left_over_from_many_battles_is_said_to_be() {
     ));
     let (tested, out) = tested(&pool, folder.path(), 200);
     assert!(matches!(tested.wrong, Some(Wrong::Fault(_))), "{out}");
-    assert!(out.contains("not when this battle is played alone"), "{out}");
+    assert!(out.contains("not when the battle is played alone"), "{out}");
     let recorded = Recorded::read(&folder.path().join(FAILED)).unwrap();
     let (wrong, out) = replayed(&pool.afresh().unwrap(), &recorded, None);
     assert_eq!(wrong, None);
     assert!(
-        out.contains("Nothing is wrong with it here. The file says: The rules throw an exception"),
+        out.contains("No problem found in this replay. The recorded problem was: The rules throw an exception"),
         "{out}"
     );
 }
@@ -260,7 +260,7 @@ fn good_rules_pass_and_what_happened_is_counted() {
     assert_eq!((tested.wrong, tested.battles, tested.file), (None, 50, None), "{out}");
     assert!(tested.steps > 200, "{out}");
     for part in [
-        "✓ Nothing is wrong in 50 battles with ",
+        "✓ No problems found in 50 battles with ",
         "  winners   player 0 ",
         "  ends      last_coin 100 %",
     ] {
@@ -279,7 +279,7 @@ fn rules_that_cannot_be_loaded_name_the_line() {
     let mut out = Vec::new();
     unloadable(&bundle, &fault, false, &mut out).unwrap();
     let out = String::from_utf8(out).unwrap();
-    assert!(out.starts_with("✗ coins 1.0.0 can't be loaded\n\n  SyntaxError: "), "{out}");
+    assert!(out.starts_with("✗ coins 1.0.0 failed to load\n\n  SyntaxError: "), "{out}");
     assert!(out.contains("▸     6 │     const state = {{ coins: 12"), "{out}");
 }
 
@@ -370,14 +370,14 @@ fn new_rules_are_tried_on_the_battles_of_a_folder() {
 fn a_replay_by_other_rules_says_where_they_part() {
     let recorded = battle(&pool(COINS));
     let (_, out) = replayed(&changed("{ seat, take }", "{ seat, take: -take }"), &recorded, None);
-    assert!(out.contains("It was played by other rules"), "{out}");
-    assert!(out.contains("They part at step 1: took.take: 3 → -3"), "{out}");
+    assert!(out.contains("It was recorded with different rules"), "{out}");
+    assert!(out.contains("The replay diverges at step 1: took.take: 3 → -3"), "{out}");
     let (_, out) = replayed(&changed("[1, 2, 3]", "[1, 2]"), &recorded, Some("1\n\n"));
     assert!(
-        out.contains("They part at step 1, which is not offered: player 0 chooses {take: 3}"),
+        out.contains("The replay diverges at step 1, which is not offered: player 0 chooses {take: 3}"),
         "{out}"
     );
-    assert!(out.contains("the battle can't go on as it was recorded"), "{out}");
+    assert!(out.contains("the battle cannot continue as recorded"), "{out}");
 }
 
 #[test]
@@ -397,7 +397,7 @@ fn a_new_game_is_named_after_its_folder_and_plays() {
 
     let refused = create(&game, false, &mut Vec::new()).unwrap_err();
     assert!(matches!(refused, CreateError::NotEmpty(..)), "{refused}");
-    assert!(refused.to_string().contains("Tide Pool is not empty: it has "), "{refused}");
+    assert!(refused.to_string().contains("Tide Pool is not empty: it contains "), "{refused}");
 }
 
 #[test]

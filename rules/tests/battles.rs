@@ -202,7 +202,7 @@ fn a_bundle_that_is_none_is_refused_with_its_place() {
     assert_eq!(refused("setTimeout(() => {}, 1)"), "ReferenceError: setTimeout is not defined");
     assert!(refused("module.exports = {}").contains("the bundle exports no rules"));
     assert!(
-        refused("module.exports = { start() {} }").contains("the rules lack choices, choose, end")
+        refused("module.exports = { start() {} }").contains("missing required functions: choices, choose, end")
     );
 }
 
@@ -213,7 +213,7 @@ fn a_bundle_that_fails_while_it_is_loaded_names_the_place() {
         ("'use strict'; x = 1", "ReferenceError: x is not defined", "rules.js:1:15"),
         (
             "function up(n) {\n  while (n) n += 1;\n}\nup(1);",
-            "Loading the rules takes more than 50 ms",
+            "Loading the rules took more than 50 ms",
             "up (rules.js:2:10)",
         ),
     ] {

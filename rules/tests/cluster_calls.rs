@@ -137,7 +137,7 @@ fn every_function_may_be_async() {
 
     let fault =
         Battle::new(&pool(&counting("end: () => new Promise(() => {})"))).start().unwrap_err();
-    assert!(fault.to_string().contains("end() waits for something"), "{fault}");
+    assert!(fault.to_string().contains("end() returned a promise that never settles"), "{fault}");
 }
 
 #[test]

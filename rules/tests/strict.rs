@@ -40,17 +40,17 @@ fn mistakes_that_a_cluster_plays_are_named_and_can_be_replayed() {
     let changes = format!("{secret}, view: () => ({{}}), changes: ({{ word }}) => [[['w'], word]]");
     for (members, expected) in [
         ("veiw: () => 1", "`veiw` but no `view`"),
-        ("playerView: () => 1", "everybody sees the whole state"),
+        ("playerView: () => 1", "every viewer sees the whole state"),
         ("view: undefined", "`view` must be a function"),
         ("checkteam() {}", "no `checkTeam`"),
         ("team: [1]", "no `teams`"),
         ("wire: 'Battle'", "`wire` must be"),
         ("views: true", "`views` must be"),
         ("leave: 1", "`leave` must be a function"),
-        ("save: (state) => state", "only together"),
+        ("save: (state) => state", "only one of save() and load()"),
         ("start: () => ({ n: 0, hands: [new Map()] })", "has a Map at .hands[0]"),
         ("start: () => ({ n: 0, seen: new Set() }), view: () => 1", "the state has a Set at .seen"),
-        ("view: () => ({ hp: 0 / 0 })", "view() gives for 0 has NaN at .hp"),
+        ("view: () => ({ hp: 0 / 0 })", "the result of view() for 0 has NaN at .hp"),
         ("view: () => [undefined]", "has undefined at [0]"),
         ("view: () => new (class Hand { get size() { return 1; } })()", "an instance of Hand"),
         ("choices: () => [{ at: new Date() }]", "a choice has an instance of Date"),
@@ -60,18 +60,18 @@ fn mistakes_that_a_cluster_plays_are_named_and_can_be_replayed() {
         ),
         (
             "choose(state, s, c, tell) { state.n += 1; tell('all', 'TURN_ACTION'); }",
-            "the server sends too",
+            "the server also sends",
         ),
         (
             "choose(state, s, c, tell) { state.n += 1; tell('all', 'BATTLE_END'); }",
-            "the battle goes on",
+            "but end() returns no result",
         ),
         ("choose: (state) => ({ ...state, n: state.n + 1 })", "choose() returns a new state"),
-        ("end: ({ n }) => n > 1", "counts as a draw"),
+        ("end: ({ n }) => n > 1", "treated as a draw"),
         ("end: ({ n }) => n > 1 && { winner: 0, raeson: 'x' }", "`raeson`"),
         ("teams: [1], checkTeam: () => ''", "checkTeam() must return nothing"),
-        ("teams: [1], checkTeam: () => false", "checkTeam() refuses all"),
-        ("changes: () => [[['no', 'such'], 1]]", "has no such place"),
+        ("teams: [1], checkTeam: () => false", "checkTeam() rejects every team"),
+        ("changes: () => [[['no', 'such'], 1]]", "has no such path"),
         ("save: () => ({}), load: () => ({ n: 0 })", "after save() and load()"),
         ("view(state) { state.n += 0.125; return 1; }", "when nobody looks"),
         (&spectators, "Spectators see"),
@@ -122,7 +122,7 @@ fn different_teams_meet_first_in_each_rule_set_that_accepts_them() {
         Pool::with_rule_sets(Launch::Thread, bundle(&rules), Limits::default(), sets.to_vec());
     let out = passed(&pool.unwrap(), 4);
     for gap in
-        ["only 4 battles", "only 4 of 13 pairings", "no team for up_to_0", "checkTeam() refuses 4"]
+        ["only 4 battles", "only 4 of 13 pairings", "no team for up_to_0", "checkTeam() rejects 4"]
     {
         assert!(out.contains(gap), "{out}");
     }

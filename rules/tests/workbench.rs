@@ -126,7 +126,7 @@ fn a_battle_stops_before_the_first_choice_that_is_no_longer_offered_and_says_so(
     let before = play(&mut bench, 2);
     let scene = sent(bench.reload(changed(COUNTING, "{ add: 3 }", "{ add: 5 }"), AT));
     assert_eq!(chosen(&scene), [json!([0, {"add": 1}])]);
-    let why = "It is not among Bob’s choices now (2).";
+    let why = "It is not among Bob’s current choices (2).";
     assert_eq!(scene["stopped"], json!({"step": 2, "seat": 1, "choice": {"add": 3}, "why": why}));
     assert_eq!(scene["seats"][1]["choices"], json!([{"add": 1}, {"add": 5}]));
 
@@ -218,14 +218,14 @@ fn without_rules_there_is_no_battle_until_they_come() {
         (&Json::Null, &json!([]), &json!([]))
     );
     let refused = bench.begin(None, None, AT).unwrap_err().to_string();
-    assert_eq!(refused, "There are no rules yet that could be loaded.");
+    assert_eq!(refused, "No rules have been loaded yet.");
     assert!(bench.moment(0).is_err());
 
     // The rules load, but fail to start a battle.
     let scene = sent(bench.reload(changed(COUNTING, "({ n: 0 })", "null.n"), AT));
     assert_eq!((&scene["fault"]["step"], &scene["steps"]), (&json!(0), &json!([])));
     let refused = bench.choose(0, &json!({"add": 1}), AT).unwrap_err().to_string();
-    assert_eq!(refused, "There is no battle: its start failed.");
+    assert_eq!(refused, "There is no battle: it failed to start.");
 
     let scene = sent(bench.reload(bundle(COUNTING), AT));
     assert_eq!((&scene["fault"], scene["steps"].as_array().unwrap().len()), (&Json::Null, 1));
@@ -237,7 +237,7 @@ fn a_call_that_hangs_ends_as_a_fault_and_the_battle_stands_before_it() {
     play(&mut bench, 1);
     bench.reload(changed(COUNTING, "state.n += add;", "state.n += add; while (state.n > 5);"), AT);
     let scene = play(&mut bench, 1);
-    assert_eq!(scene["fault"]["message"], "The rules computed for more than 1000 ms");
+    assert_eq!(scene["fault"]["message"], "The rules ran for more than 1000 ms");
     assert_eq!((&scene["fault"]["step"], chosen(&scene).len()), (&json!(2), 1));
     assert!(scene["fault"]["where"].as_str().unwrap().starts_with("rules.js:7:"));
     let scene = sent(bench.choose(1, &json!({"add": 1}), AT).unwrap());
@@ -248,8 +248,8 @@ fn a_call_that_hangs_ends_as_a_fault_and_the_battle_stands_before_it() {
 fn rules_that_ask_nobody_are_told_so() {
     let mut bench = bench(COUNTING);
     let scene = sent(bench.reload(changed(COUNTING, "=== seat", "=== 2"), AT));
-    assert_eq!(scene["fault"]["message"], "Nobody may choose, and the battle has not ended");
-    assert_eq!(bench.random(1, AT).unwrap_err().to_string(), "Nobody may choose now.");
+    assert_eq!(scene["fault"]["message"], "Neither player has a choice, but the battle has not ended");
+    assert_eq!(bench.random(1, AT).unwrap_err().to_string(), "Neither player has a choice now.");
 }
 
 #[test]
@@ -261,7 +261,7 @@ fn a_view_that_fails_takes_no_step_with_it() {
     assert_eq!((&scene["steps"], &scene["seats"]), (&before["steps"], &json!([])));
     assert_eq!(scene["fault"]["step"], 2);
     let refused = bench.moment(1).unwrap_err().to_string();
-    assert!(refused.starts_with("Step 1 can’t be shown. TypeError: "), "{refused}");
+    assert!(refused.starts_with("Step 1 cannot be shown. TypeError: "), "{refused}");
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn steps_are_taken_back_and_other_choices_made() {
         chosen(&scene),
         "there is nothing to undo"
     );
-    assert!(bench.back(0).unwrap_err().to_string().starts_with("The start can’t be taken back"));
+    assert!(bench.back(0).unwrap_err().to_string().starts_with("The start cannot be undone"));
 }
 
 #[test]
@@ -348,7 +348,7 @@ fn an_earlier_moment_is_shown_as_it_was_and_the_battle_stays() {
 fn time_that_runs_out_chooses() {
     let mut bench = bench(COUNTING);
     let refused = bench.timeout(1, AT).unwrap_err().to_string();
-    assert_eq!(refused, "Bob is not asked now.");
+    assert_eq!(refused, "Bob has no choices now.");
     let scene = sent(bench.timeout(0, AT).unwrap());
     assert_eq!(scene["steps"][1]["kind"], "timeout");
     assert_eq!(scene["report"], json!({"n": 1}));
@@ -369,11 +369,11 @@ fn what_nobody_offers_is_refused_and_changes_nothing() {
     assert_eq!(
         refusals,
         [
-            "It is not among Ann’s choices now (2).",
-            "Bob is not asked now.",
-            "There are only the players 0 and 1.",
-            "A seed has 32 hexadecimal digits.",
-            "There is no team 1: the rules bring 1.",
+            "It is not among Ann’s current choices (2).",
+            "Bob has no choices now.",
+            "The player must be 0 or 1.",
+            "A seed must be 32 hexadecimal digits.",
+            "There is no team 1: the rules define 1.",
         ]
     );
     assert_eq!(sent(bench.scene()), before);

@@ -178,6 +178,6 @@ mod tests {
         assert!(read.to_string().contains("cannot read the Raft log"), "{read}");
         let written = Of::Log.writing::<()>(|| panic!("no space")).unwrap_err();
         assert!(matches!(written, StorageError::Stopped(_)), "{written:?}");
-        assert!(written.advice().contains("start it again"), "{}", written.advice());
+        assert!(written.advice().contains("then restart the node"), "{}", written.advice());
     }
 }

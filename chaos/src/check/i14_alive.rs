@@ -27,7 +27,7 @@ const SLOW: &str = Kind::SlowSync.name();
 const REFUSAL_CODE: i32 = 1;
 /// Log fragments that identify a panic in the database engine: its source path, and the message from the thread that
 /// called it.
-const ENGINE: [&str; 2] = ["/sled-", "the Raft log writer panicked"];
+const ENGINE: [&str; 2] = ["/sled-", "log writer panicked"];
 pub(super) fn examine(evidence: &Evidence) -> Examined {
     let mut examined = Examined::default();
     found(evidence, &mut examined);
@@ -262,7 +262,7 @@ mod tests {
         let good = [found("converged", "0.1"), found("duel", "Fought { room: \"r\" }")];
         assert_eq!(examined(examine, &good), [""; 0]);
         for bad in
-            [found("converged", "11"), found("duel", "no end in time"), found("not-ready", "x")]
+            [found("converged", "11"), found("duel", "the battle did not end in time"), found("not-ready", "x")]
         {
             assert_eq!(examined(examine, &[bad]).len(), 1);
         }

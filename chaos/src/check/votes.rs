@@ -4,12 +4,12 @@
 use super::Examined;
 use crate::evidence::Evidence;
 
-/// Message of the log line in which a node reports its persisted state at startup.
-const OPENED: &str = "opened the data directory";
+/// Message of the log line in which a node reports its persisted state at startup. The second is the older wording.
+const OPENED: [&str; 2] = ["opened the data directory", "the data folder is open"];
 
 pub(super) fn found_again(evidence: &Evidence, examined: &mut Examined) {
     for (node, log) in evidence.logs.iter().enumerate() {
-        for line in log.iter().filter(|line| line.text.contains(OPENED)) {
+        for line in log.iter().filter(|line| OPENED.iter().any(|it| line.text.contains(it))) {
             let Ok(said) = serde_json::from_str::<serde_json::Value>(&line.text) else { continue };
             let found = said["raft.vote_term"].as_u64().unwrap_or_default();
             // Votes from before the directory was wiped do not count.
@@ -49,7 +49,7 @@ mod tests {
         ];
         let lines = lines.into_iter().map(|line| serde_json::from_value(line).expect("a valid history line"));
         let mut evidence = Evidence::of_lines(lines.collect::<Vec<Line>>());
-        let text = json!({"message": OPENED, "raft.vote_term": found}).to_string();
+        let text = json!({"message": OPENED[0], "raft.vote_term": found}).to_string();
         evidence.logs = vec![vec![Written { at: 9, life: 2, text }]];
         let mut examined = Examined::default();
         found_again(&evidence, &mut examined);

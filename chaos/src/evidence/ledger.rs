@@ -13,8 +13,8 @@ use crate::record::Nanos;
 use crate::record::log::Written;
 use crate::record::times;
 
-/// Message of the log line in which a node reports that the feature level was raised.
-const RAISED: &str = "raised the feature level";
+/// Message of the log line in which a node reports that the feature level was raised. The second is the older wording.
+const RAISED: [&str; 2] = ["raised the feature level", "the behaviour level is raised"];
 
 /// One effect of an entry, as logged by a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -96,14 +96,14 @@ impl Ledger {
                     }));
                 }
                 Some("serverv2::gateway" | "serverv2_gateway::socketio")
-                    if message == "proposing a command for an event" =>
+                    if matches!(message, "proposing a command for an event" | "an event becomes a proposal") =>
                 {
                     let text = |key: &str| said[key].as_str().unwrap_or_default().to_owned();
                     let proposal =
                         Proposal { at, request: text("request.id"), event: text("event") };
                     self.proposals.entry(text("socket.id")).or_default().push(proposal);
                 }
-                _ if message == RAISED => {
+                _ if RAISED.contains(&message) => {
                     self.raised = Some(self.raised.map_or(at, |known| known.min(at)));
                 }
                 _ => {}

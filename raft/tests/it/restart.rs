@@ -116,7 +116,7 @@ async fn garbage_in_the_data_folder_is_refused_with_a_clear_text() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("header"), [0xff; 100]).unwrap();
     let error = Cluster::start(config(dir.path())).await.err().unwrap();
-    assert!(error.to_string().contains("not a data folder of this server"), "{error}");
+    assert!(error.to_string().contains("not a data directory of this server"), "{error}");
 }
 
 #[tokio::test]

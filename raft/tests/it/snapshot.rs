@@ -75,7 +75,7 @@ async fn refused(config: &NodeConfig, why: &str) {
     for _ in 0..2 {
         let error = Cluster::start(config.clone()).await.err().unwrap().to_string();
         assert!(error.contains(why), "{error}");
-        assert!(error.contains("restore the whole folder from a backup"), "{error}");
+        assert!(error.contains("restore the whole directory from a backup"), "{error}");
     }
 }
 
@@ -86,9 +86,9 @@ async fn a_damaged_or_missing_snapshot_stops_the_start_once_the_log_is_purged() 
     fill(&cluster).await;
     cluster.shutdown().await;
     flip_a_bit(&snapshot_file(dir.path()));
-    refused(&eager(dir.path()), ".snap can't be read: a checksum does not hold").await;
+    refused(&eager(dir.path()), ".snap: checksum mismatch").await;
     fs::remove_file(dir.path().join("snapshots/current")).unwrap();
-    refused(&eager(dir.path()), "the snapshot that led there is gone").await;
+    refused(&eager(dir.path()), "the snapshot that covers those entries is missing").await;
 }
 
 #[tokio::test]
@@ -119,7 +119,7 @@ async fn records_that_are_older_than_both_ends_of_the_checkpoint_stop_the_start(
     fs::remove_dir_all(dir.path().join("records")).unwrap();
     fs::create_dir(dir.path().join("records")).unwrap();
     copy(old.path(), &dir.path().join("records"));
-    refused(&eager(dir.path()), "the records are those of position").await;
+    refused(&eager(dir.path()), "the records are at position").await;
 }
 
 #[tokio::test]

@@ -22,7 +22,7 @@ use crate::record::{Deed, Played};
 const NAME_MAX: usize = 40;
 /// Verdict labels, followed by the width of the longest one.
 const NAMES: [&str; 8] =
-    ["same", "plays", "mended", "other messages", "other end", "stops", "fails", "no battle"];
+    ["same", "plays", "fixed", "other messages", "other end", "stops", "fails", "no battle"];
 const VERDICT: usize = 14;
 
 /// Options for [`check`].

@@ -140,7 +140,7 @@ pub(super) fn beside_others(pool: &Arc<Pool>, record: &Record) -> Option<Failed>
     let fresh = pool.afresh().ok()?;
     // Only the recorded problem counts. A battle that failed in a cluster may also contain mistakes that the cluster
     // tolerated.
-    let is_recorded = |failed: &Failed| fault.starts_with(&failed.wrong.title());
+    let is_recorded = |failed: &Failed| fault.starts_with(&failed.wrong.stored_title());
     unsteady(&fresh, &pool.afresh().ok()?, record)
         .or_else(|| failure(&fresh, record).filter(is_recorded))
         .or_else(|| diverging(&fresh, record).filter(is_recorded))

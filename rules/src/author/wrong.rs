@@ -69,21 +69,21 @@ pub enum Wrong {
 }
 
 impl Wrong {
-    /// Returns a one-line summary. Battle files store it as the start of `fault`, and replays compare against it.
+    /// Returns a one-line summary for display.
     pub fn title(&self) -> String {
         match self {
             Self::Fault(Fault::Thrown { .. }) => "The rules throw an exception".into(),
-            Self::Fault(Fault::TooLong(_)) => "The rules compute for too long".into(),
-            Self::Fault(Fault::Gone(_)) => "The rules' interpreter breaks down".into(),
+            Self::Fault(Fault::TooLong(_)) => "The rules run for too long".into(),
+            Self::Fault(Fault::Gone(_)) => "The rules' interpreter fails".into(),
             Self::Invariant(_) => "The state violates an invariant".into(),
             Self::Shown { seat, .. } => format!("Player {seat} sees what is hidden from them"),
             Self::ShownToSpectators { .. } => "Spectators see what is hidden from a player".into(),
             Self::Misuse(_) => "The rules do not follow rules.d.ts".into(),
             Self::Diverged { is_restored: true, .. } => {
-                "The battle comes out differently after save() and load()".into()
+                "The battle's result changes after save() and load()".into()
             }
             Self::Diverged { .. } => {
-                "The battle comes out differently when nobody looks at it".into()
+                "The battle's result changes when no views are computed".into()
             }
             Self::Stuck => "Neither player has a choice, but the battle has not ended".into(),
             Self::Endless => {
@@ -95,6 +95,28 @@ impl Wrong {
             Self::Unsteady { .. } => {
                 "The battle's result depends on other battles".into()
             }
+        }
+    }
+
+    /// Returns the title that battle files store as the start of `fault`. Replays compare against it, so these strings,
+    /// and the titles that are passed through, must not change.
+    pub(super) fn stored_title(&self) -> String {
+        match self {
+            Self::Fault(Fault::TooLong(_)) => "The rules compute for too long".into(),
+            Self::Fault(Fault::Gone(_)) => "The rules' interpreter breaks down".into(),
+            Self::Invariant(_) => "The state is wrong".into(),
+            Self::Shown { seat, .. } => format!("Player {seat} sees what is hidden from him"),
+            Self::Diverged { is_restored: true, .. } => {
+                "The battle comes out differently after save() and load()".into()
+            }
+            Self::Diverged { .. } => {
+                "The battle comes out differently when nobody looks at it".into()
+            }
+            Self::Stuck => "Nobody may choose, and the battle has not ended".into(),
+            Self::Unsteady { .. } => {
+                "The battle comes out differently when others are played beside it".into()
+            }
+            _ => self.title(),
         }
     }
 
@@ -144,7 +166,7 @@ impl Wrong {
 
     /// Returns the full description, as stored in a record.
     pub fn text(&self, bundle: &Bundle) -> String {
-        let mut lines = vec![self.title()];
+        let mut lines = vec![self.stored_title()];
         lines.extend(self.details());
         let places = bundle.trace().places(self.stack());
         lines.extend(places.iter().map(|place| format!("    at {place}")));
@@ -235,7 +257,7 @@ pub(super) fn secret_shown(
         Some((what.clone(), place))
     };
     let name = viewer.name();
-    let whose = if viewer == Viewer::Spectator { "their view" } else { "their view" };
+    let whose = "their view";
     if let Some(shown) = answer.views.get(name).and_then(|view| found(view, whose)) {
         return Some(shown);
     }

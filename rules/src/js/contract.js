@@ -61,10 +61,10 @@
       throw new TypeError('the bundle exports no rules: export default { start, choices, choose, end }');
     }
     const missing = REQUIRED.filter((name) => typeof rules[name] !== 'function');
-    if (missing.length > 0) throw new TypeError(`the rules lack ${missing.join(', ')}`);
+    if (missing.length > 0) throw new TypeError(`the rules are missing required functions: ${missing.join(', ')}`);
     for (const name of OPTIONAL.filter((it) => rules[it] === undefined)) {
       if (candidates.some((it) => isObject(it) && typeof it[name] === 'function')) {
-        warn(`${name}() is exported beside the rules object and is ignored: make it a member of that object`);
+        warn(`${name}() is exported outside the rules object and is ignored: make it a member of that object`);
       }
     }
     return rules;
@@ -82,7 +82,7 @@
       }
     }
     if ((typeof rules.save === 'function') !== (typeof rules.load === 'function')) {
-      warn('save() and load() work only together, and the rules have just one of them');
+      warn('the rules define only one of save() and load(): define both or neither');
     }
   }
 
@@ -102,7 +102,7 @@
     const misspelt = names.find((name) => resembles(name, 'view') && typeof rules[name] === 'function');
     const similar = names.find((name) => /^view|View|_view/.test(name) && typeof rules[name] === 'function');
     if (misspelt === undefined && similar !== undefined) {
-      warn(`the rules have \`${similar}\` but no \`view\`, so everybody sees the whole state`);
+      warn(`the rules have \`${similar}\` but no \`view\`, so every viewer sees the whole state`);
     }
     return misspelt ?? null;
   }
@@ -146,7 +146,7 @@
       if (loss === null && !isObject(value)) return value;
       const parent = paths.get(this);
       const path = parent === undefined ? '' : `${parent}${isInArray ? `[${key}]` : `.${key}`}`;
-      if (loss !== null) warn(`${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON does not keep`);
+      if (loss !== null) warn(`${what} ${path ? `has ${loss} at ${path}` : `is ${loss}`}, which JSON cannot represent`);
       if (isObject(value)) paths.set(value, path);
       return value;
     };
@@ -164,9 +164,9 @@
     try {
       text = strictness === null ? stringify(value) : stringify(value, lossDetector(what, strictness));
     } catch (error) {
-      throw new TypeError(`${what} is no JSON: ${error?.message}`);
+      throw new TypeError(`${what} cannot be serialised as JSON: ${error?.message}`);
     }
-    if (text === undefined) throw new TypeError(`${what} is no JSON: ${String(value)}`);
+    if (text === undefined) throw new TypeError(`${what} cannot be serialised as JSON: ${String(value)}`);
     return text;
   }
 
@@ -206,8 +206,8 @@
 
     /** Checks the result of `start` or `load`. @param {unknown} state @param {string} name */
     checkState(state, name) {
-      if (state === undefined) throw new TypeError(`${name}() gave no state`);
-      if (!isObject(state)) warn(`${name}() must return an object that choose() can change, not ${quoted(state)}`);
+      if (state === undefined) throw new TypeError(`${name}() returned no state`);
+      if (!isObject(state)) warn(`${name}() must return an object that choose() can modify, not ${quoted(state)}`);
     },
 
     /** Checks the result of `choose`, `timeout` or `leave`. @param {any} result @param {any} state @param {string} name */
@@ -215,23 +215,23 @@
       if (!isObject(result) || !isObject(state) || result === state) return;
       const keys = Object.keys(state);
       if (keys.length > 0 && keys.every((key) => key in result)) {
-        warn(`${name}() returns a new state, which is ignored: change the state that it is given`);
+        warn(`${name}() returns a new state, which is ignored: modify the state argument instead`);
       }
     },
 
     /** Checks the arguments of `tell`. @param {unknown} to @param {unknown} type @param {string} wire */
     checkMessage(to, type, wire) {
       if (to !== 'all' && to !== 0 && to !== 1) {
-        throw new TypeError(`tell() begins with whom it is for: 'all', 0 or 1, not ${shown(to)}`);
+        throw new TypeError(`the first argument of tell() must be the recipient ('all', 0 or 1), not ${shown(to)}`);
       }
       if (typeof type !== 'string' || type === '') {
-        throw new TypeError(`the second thing tell() takes is the message's type, a text, not ${shown(type)}`);
+        throw new TypeError(`the second argument of tell() must be the message type (a non-empty string), not ${shown(type)}`);
       }
       if (wire === 'plain' && (type === 'BATTLE_START' || type === 'TURN_ACTION')) {
-        warn(`tell() sends ${type}, which the server sends too: choose another type, or set wire: 'battle'`);
+        warn(`tell() sends ${type}, which the server also sends: choose another type, or set wire: 'battle'`);
       }
       if (wire === 'plain' && type === 'BATTLE_END' && to !== 'all') {
-        warn("tell() sends BATTLE_END to one player, so the other gets none: send it to 'all'");
+        warn("tell() sends BATTLE_END to only one player, so the other does not receive it: send it to 'all'");
       }
     },
 
@@ -239,9 +239,9 @@
     readEnd(end) {
       if (!end) return null;
       const { winner = null, reason = 'finished' } = end;
-      const expected = () => `end() gives {winner: 0, 1 or null}, not ${quoted(end)}`;
+      const expected = () => `end() must return {winner: 0, 1 or null}, not ${quoted(end)}`;
       if (typeof end === 'number' || (winner !== null && winner !== 0 && winner !== 1)) throw new TypeError(expected());
-      if (end.winner === undefined) warn(`${expected()}, which counts as a draw`);
+      if (end.winner === undefined) warn(`${expected()}, which is treated as a draw`);
       if (typeof reason !== 'string') warn(`the reason that end() returns must be a string, not ${quoted(reason)}`);
       for (const key of isObject(end) && end.reason === undefined ? Object.keys(end) : []) {
         if (key !== 'reason' && resembles(key, 'reason')) warn(`end() returns \`${key}\` but no \`reason\`: is it misspelt?`);
@@ -254,7 +254,7 @@
       if (Array.isArray(list)) return list;
       if (!list) return [];
       if (isIterable(list) && !(list instanceof Map)) return [...list];
-      throw new TypeError(`${name}() gives a list, not ${quoted(list)}`);
+      throw new TypeError(`${name}() must return a list, not ${quoted(list)}`);
     },
 
     /** @param {any} result The result of `changes`. @returns {boolean | { path: unknown[], value: unknown }[]} */
@@ -276,7 +276,7 @@
       if (isText(result) || isText(result.message) || (Array.isArray(result) && result.every(isText))) {
         return String(result.message ?? result);
       }
-      const text = `checkTeam() must return nothing to accept a team or a text to refuse it, not ${quoted(result)}`;
+      const text = `checkTeam() must return nothing to accept a team or a string to reject it, not ${quoted(result)}`;
       warn(text);
       return text;
     },
@@ -284,7 +284,7 @@
     /** @param {any} result The result of `invariant`. @returns {string | null} What is wrong with the state. */
     readInvariant(result) {
       if (isNothing(result) || result === true || (Array.isArray(result) && result.length === 0)) return null;
-      return isObject(result) || !result ? `invariant() gave ${quoted(result)}` : String(result);
+      return isObject(result) || !result ? `invariant() returned ${quoted(result)}` : String(result);
     },
   };
 };

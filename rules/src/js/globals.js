@@ -131,7 +131,7 @@
   class TextDecoder {
     encoding = 'utf-8';
     constructor(label = 'utf-8') {
-      if (!/^utf-?8$/i.test(label)) throw new TypeError(`rules can't decode ${label}, only utf-8`);
+      if (!/^utf-?8$/i.test(label)) throw new TypeError(`TextDecoder supports only utf-8, not ${label}`);
     }
     decode(bytes = new Uint8Array()) {
       const view = ArrayBuffer.isView(bytes)

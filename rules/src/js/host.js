@@ -61,7 +61,7 @@
 
   /** The value of a promise after all jobs have run. @param {Pending} pending */
   function resultOf({ name, isSettled, isRejected, value }) {
-    if (!isSettled) throw new Error(`${name}() waits for something that never comes: rules have no timers, files or network`);
+    if (!isSettled) throw new Error(`${name}() returned a promise that never settles: rules have no timers, files or network`);
     if (isRejected) throw value;
     return value;
   }
@@ -90,7 +90,7 @@
   const json = (value, what, strictness = 'sent') => contract.json(value, what, call.request.lazy ? null : strictness);
 
   /** @param {unknown} view @param {Viewer} viewer */
-  const viewJson = (view, viewer) => json(view, loaded.viewName ? `what view() gives for ${viewer}` : 'the state');
+  const viewJson = (view, viewer) => json(view, loaded.viewName ? `the result of view() for ${viewer}` : 'the state');
 
   /** Nodes ask for different viewers, so in a cluster one viewer's failure must not fail the call. @param {unknown} error */
   function viewerFailed(error) {
@@ -115,7 +115,7 @@
       const add = (/** @type {unknown} */ result) => {
         const changes = contract.readChanges(result);
         if (changes === false) return undefined;
-        if (changes !== true) return message.changes.push(`"${viewer}":${json(changes, 'what changes() returns')}`);
+        if (changes !== true) return message.changes.push(`"${viewer}":${json(changes, 'the result of changes()')}`);
         if (viewName !== null) return andThen(unobtrusively(viewName, state, viewer), (view) => addView(viewJson(view, viewer)));
         wholeState ??= viewJson(state, viewer);
         return addView(wholeState);
@@ -144,7 +144,7 @@
 
   /** @param {0 | 1 | 'all'} to @param {string} type @param {unknown} data */
   function tell(to, type, data = {}) {
-    if (call === null) throw new Error('tell() works only while the rules are called');
+    if (call === null) throw new Error('tell() can only be used during a call to the rules');
     if (call.request.op === 'load') return;
     contract.checkMessage(to, type, loaded.about.wire);
     if (call.mutedIn !== null) {
@@ -169,7 +169,7 @@
   /** @param {number} battle */
   function stateOf(battle) {
     const state = battles.get(battle);
-    if (state === undefined) throw new Error('start() gave no state');
+    if (state === undefined) throw new Error('start() returned no state');
     return state.value;
   }
 
@@ -195,7 +195,7 @@
   const actions = {
     start: (request) => create('start', request.battle, request.players, tell, ruleSetOf(request)),
     load: ({ battle, saved }) => {
-      if (!loaded.about.saves) throw new Error('the rules have no save() and load()');
+      if (!loaded.about.saves) throw new Error('the rules do not define save() and load()');
       return create('load', battle, saved, tell);
     },
     choose: ({ battle, seat, choice }) => mutate('choose', battle, seat, choice, tell),
@@ -214,7 +214,7 @@
     const end = contract.readEnd(yield* query('end', state));
     if (end !== null) return { hasEnded: true, text: `"choices":[[],[]],"end":${stringify(end)}` };
     if (call.hasToldEnd && call.request.op !== 'leave' && loaded.about.wire === 'plain') {
-      contract.warn('tell() sends BATTLE_END, but end() says that the battle goes on');
+      contract.warn('tell() sends BATTLE_END, but end() returns no result');
     }
     const offers = [];
     for (const seat of [0, 1]) {
@@ -247,7 +247,7 @@
     for (const seat of rules.hidden ? [0, 1] : []) {
       hidden[seat] = contract.readList(yield* observe('hidden', state, seat), 'hidden');
     }
-    return `"broken":${json({ wrong, hidden }, 'what hidden() returns', 'internal')}`;
+    return `"broken":${json({ wrong, hidden }, 'the result of hidden()', 'internal')}`;
   }
 
   /** Runs an action and everything that it leaves to promises. @param {any} request @returns {Steps} */
@@ -283,7 +283,7 @@
       // With both hooks the state itself never leaves the interpreter, so it may hold anything.
       const isOpaque = loaded.about.saves && loaded.viewName !== null && typeof state?.toJSON !== 'function';
       const shownState = isOpaque ? ((yield* observe('save', state)) ?? null) : state;
-      members.push(`"state":${json(shownState, isOpaque ? 'what save() returns' : 'the state', 'internal')}`);
+      members.push(`"state":${json(shownState, isOpaque ? 'the result of save()' : 'the state', 'internal')}`);
     }
     if (request.check) members.push(yield* broken(state));
     return members;
@@ -294,7 +294,7 @@
     if (request.op === 'save') {
       const saved = loaded.about.saves ? yield* observe('save', stateOf(request.battle)) : null;
       // Not passed through `wellFormed`: `load` must get back exactly this.
-      return `{"saved":${contract.json(saved ?? null, 'what save() returns', null)}}`;
+      return `{"saved":${contract.json(saved ?? null, 'the result of save()', null)}}`;
     }
     let members;
     if (request.op === 'team') {

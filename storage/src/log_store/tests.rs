@@ -221,7 +221,7 @@ fn an_entry_that_changed_under_a_running_node_is_not_served() {
     bytes[third] ^= 1;
     fs::write(&path, bytes).unwrap();
     let error = log.read(0..9, usize::MAX).unwrap_err();
-    assert!(error.to_string().contains("entry 3 is not what was written"), "{error}");
+    assert!(error.to_string().contains("entry 3 is corrupt"), "{error}");
 }
 
 fn copy(from: &Path, to: &Path) {
@@ -242,7 +242,7 @@ fn a_log_that_is_older_than_its_witness_is_refused() {
     fs::rename(&old, &log).unwrap();
     for _ in 0..2 {
         let error = open(dir.path()).err().unwrap();
-        assert!(error.to_string().contains("has lost what was written last"), "{error}");
+        assert!(error.to_string().contains("has lost its most recent writes"), "{error}");
     }
     fs::remove_file(dir.path().join("witness")).unwrap();
     let error = open(dir.path()).err().unwrap();
@@ -263,13 +263,13 @@ fn a_log_that_was_deleted_or_exchanged_or_cut_is_refused() {
 
     fs::rename(other.path().join("wal"), &log).unwrap();
     let error = open(dir.path()).err().unwrap();
-    assert!(error.to_string().contains("another data folder"), "{error}");
+    assert!(error.to_string().contains("another data directory"), "{error}");
 
     fs::remove_dir_all(&log).unwrap();
     copy(&dir.path().join("aside"), &log);
     fs::remove_file(newest(dir.path())).unwrap();
     let error = open(dir.path()).err().unwrap();
-    assert!(error.to_string().contains("has lost what was written last"), "{error}");
+    assert!(error.to_string().contains("has lost its most recent writes"), "{error}");
 
     fs::remove_dir_all(&log).unwrap();
     copy(&dir.path().join("aside"), &log);
