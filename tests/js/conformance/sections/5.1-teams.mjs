@@ -50,7 +50,7 @@ export function tests() {
         const named = name => ({ ...player.team, name })
         assert.deepEqual(await player.ok('joinMatchmaking', named('Ann \ud83d')), { status: 'QUEUED' })
         await player.ok('cancelMatchmaking')
-        const refusal = 'Invalid player data: a text holds a NUL character (U+0000)'
+        const refusal = 'Invalid player data: a string contains a NUL character (U+0000)'
         await player.fails('joinMatchmaking', [named('An\0n')], 'VALIDATION_ERROR', refusal)
       }),
     ),
