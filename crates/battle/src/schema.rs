@@ -108,25 +108,32 @@ fn points(max: u32) -> Object {
 pub enum SelectionForm {
     /// Use a skill, given by its instance id. The skill's own target applies.
     UseSkill {
+        /// The id of the player who makes the choice.
         #[schema(value_type = NanoIdText)]
         player: String,
+        /// The skill's instance id.
         skill: String,
+        /// The requested target. The skill's own target takes precedence.
         target: Target,
     },
     /// Switch a pet in.
     SwitchPet {
+        /// The id of the player who makes the choice.
         #[schema(value_type = NanoIdText)]
         player: String,
+        /// The id of the pet to switch in.
         #[schema(value_type = NanoIdText)]
         pet: String,
     },
     /// Pass.
     DoNothing {
+        /// The id of the player who makes the choice.
         #[schema(value_type = NanoIdText)]
         player: String,
     },
     /// Give up.
     Surrender {
+        /// The id of the player who makes the choice.
         #[schema(value_type = NanoIdText)]
         player: String,
     },

@@ -96,7 +96,9 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The Socket.IO gateway of a node.
 pub struct Gateway {
     pub(crate) cluster: Cluster,
+    /// Runs this node's battle replicas.
     pub host: Arc<BattleHost>,
+    /// The sessions connected to this node.
     pub sessions: Arc<LocalSessions>,
     pub(crate) acks: Arc<Acks>,
     pub(crate) engines: Engines,
@@ -105,7 +107,9 @@ pub struct Gateway {
     reports: Arc<LocalReports>,
     /// Tokens revoked by other services, if Redis is configured.
     blacklist: Option<Arc<Blacklist>>,
+    /// The gateway's settings.
     pub settings: GatewaySettings,
+    /// Raft log index up to which all effects have been delivered.
     pub delivered: watch::Receiver<u64>,
     /// Limits the number of sockets. Each holds a permit until its `CloseSession` is in the Raft log.
     places: Arc<Semaphore>,

@@ -75,6 +75,7 @@ pub struct Callers {
 }
 
 impl Callers {
+    /// Creates a tracker with no clients.
     pub fn new() -> Self {
         Self { places: Arc::new(Semaphore::new(CALLERS_MAX)), leaving: CancellationToken::new() }
     }

@@ -24,12 +24,26 @@ const KEY_BYTES_MAX: u64 = 64 * 1024;
 /// Error returned when certificates cannot be created.
 #[derive(Debug, thiserror::Error)]
 pub enum IssueError {
+    /// The directory already contains a CA.
     #[error("{} already exists: replacing a cluster's CA would invalidate its node certificates", .0.display())]
     Founded(PathBuf),
+    /// The CA cannot be loaded.
     #[error("{}: {why}; run `serverv2 certs init` to create a CA", path.display())]
-    NoAuthority { path: PathBuf, why: String },
+    NoAuthority {
+        /// The path that caused the error.
+        path: PathBuf,
+        /// The cause.
+        why: String,
+    },
+    /// A file cannot be read or written.
     #[error("{}: {why}", path.display())]
-    File { path: PathBuf, why: io::Error },
+    File {
+        /// The path that caused the error.
+        path: PathBuf,
+        /// The cause.
+        why: io::Error,
+    },
+    /// Generating or signing a certificate failed.
     #[error("cannot create a certificate: {0}")]
     Certificate(#[from] rcgen::Error),
 }

@@ -21,6 +21,7 @@ use super::fields;
 /// Level of certificate verification.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Check {
+    /// Accept any certificate.
     Nothing,
     /// Verify the certificate against the trusted CAs.
     Authority,
@@ -41,6 +42,7 @@ pub struct Verifier {
 }
 
 impl Verifier {
+    /// Creates a verifier that trusts the CAs in `roots` and the pinned certificates in `own`.
     pub fn new(
         provider: Arc<CryptoProvider>,
         roots: RootCertStore,

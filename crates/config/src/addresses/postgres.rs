@@ -62,18 +62,26 @@ pub struct Host {
     pub name: String,
     /// IP address from `hostaddr`, which avoids a DNS lookup.
     pub address: Option<IpAddr>,
+    /// TCP port, or the suffix of the Unix socket's file name.
     pub port: u16,
+    /// Password for this server.
     pub password: Option<Secret>,
 }
 
 /// A parsed connection string.
 #[derive(Clone, Debug)]
 pub struct Target {
+    /// Candidate servers, in the order listed.
     pub hosts: Vec<Host>,
+    /// User name.
     pub user: Option<String>,
+    /// Database name.
     pub database: Option<String>,
+    /// Value of `options`, sent to the server at startup.
     pub options: Option<String>,
+    /// TLS options.
     pub tls: Wish,
+    /// Value of `channel_binding`.
     pub binding: ChannelBinding,
     /// Whether read-only servers must be skipped.
     pub must_write: bool,

@@ -69,10 +69,12 @@ impl Address {
         Self { watched: Some(watched), ..self }
     }
 
+    /// Returns the Sentinel settings, if Sentinel is used.
     pub fn watched(&self) -> Option<&Watched> {
         self.watched.as_ref()
     }
 
+    /// Returns the configured servers, which are the Sentinels if Sentinel is used.
     pub fn servers(&self) -> &[ConnectionInfo] {
         &self.servers
     }

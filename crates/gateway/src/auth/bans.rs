@@ -131,6 +131,7 @@ pub struct BanRow {
     /// The banned network; null for a player.
     #[schema(required = true)]
     pub network: Option<String>,
+    /// The reason given for the ban; empty if none was given.
     pub reason: String,
     /// Name of the operator or admin who issued the ban.
     pub by: String,

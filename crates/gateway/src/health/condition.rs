@@ -99,7 +99,9 @@ impl Condition {
 /// An instance with its health and load.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Told {
+    /// The instance's identity.
     pub instance: Instance,
+    /// The instance's health and load.
     pub condition: Condition,
 }
 
@@ -197,6 +199,7 @@ impl LocalCondition {
         serde_json::to_vec(&self.told()).unwrap_or_default()
     }
 
+    /// Returns this instance with its current health and load.
     pub fn told(&self) -> Told {
         Told { instance: self.instance.clone(), condition: self.now() }
     }

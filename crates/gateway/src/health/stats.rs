@@ -20,9 +20,13 @@ const STATS_AGE_MAX: Duration = Duration::from_millis(200);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, ToSchema)]
 #[schema(as = ClusterStats)]
 pub struct Stats {
+    /// Node counts, by health.
     pub instances: Instances,
+    /// Player counts, by connection state.
     pub players: Players,
+    /// Room counts, by state.
     pub rooms: Rooms,
+    /// Matchmaking queue statistics.
     pub matchmaking: Matchmaking,
     /// Number of live rooms that this node coordinates.
     #[serde(skip)]

@@ -43,7 +43,9 @@ pub struct Entrance {
 
 /// A stream that is ready for HTTP.
 pub enum Entered<S> {
+    /// A plaintext stream.
     Plain(Rewound<S>),
+    /// A TLS stream whose handshake is complete.
     Secure(Box<TlsStream<Rewound<S>>>),
 }
 

@@ -45,6 +45,7 @@ pub struct EventRate {
 /// A rate limiter's verdict on a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pass {
+    /// Serve the request.
     Free,
     /// Serve the request, with a warning that the limit is near.
     Warned(RateLimitWarning),
@@ -55,6 +56,7 @@ pub enum Pass {
 }
 
 impl Pass {
+    /// Returns whether the request is to be served.
     pub fn is_served(self) -> bool {
         matches!(self, Self::Free | Self::Warned(_))
     }

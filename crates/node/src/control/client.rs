@@ -34,6 +34,7 @@ const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Error returned by a control command.
 #[derive(Debug, thiserror::Error)]
 pub enum ControlError {
+    /// No node is running in this data directory.
     #[error("no node is running in the data directory {}: {}", .0.display(), nobody(.0))]
     Nobody(PathBuf),
     /// No node runs in the directory itself, but some run in its subdirectories.
@@ -43,6 +44,7 @@ pub enum ControlError {
         choice(.1)
     )]
     Others(PathBuf, Vec<PathBuf>),
+    /// This user may not connect to the control socket in this data directory.
     #[error(
         "the node in the data directory {} can only be operated by the user that runs it: run the command as {}, \
          or as root",
@@ -50,8 +52,10 @@ pub enum ControlError {
         owner(.0)
     )]
     Denied(PathBuf),
+    /// Any other failure, with its message.
     #[error("{0}")]
     Broken(String),
+    /// The node did not respond within the timeout. Also holds its process id, if known.
     #[error(
         "the node did not respond within {} s, so the command may or may not have taken effect. Check `serverv2 \
          cluster status`. If that also times out, the node is hung: check its logs for the cause. Killing it ({}) \

@@ -44,6 +44,7 @@ pub(super) async fn backup(State(app): State<Arc<App>>) -> Result<Response, Refu
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LevelsState {
+    /// The active feature level.
     pub in_force: u32,
     pub(crate) known_here: u32,
     /// The level that all members support, if it is higher than the active one.
@@ -68,12 +69,14 @@ pub(super) async fn upgrade(State(app): State<Arc<App>>) -> Result<Json<LevelsSt
 /// Request to activate a pack, identified by its id or a prefix of its digest.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WantedPack {
+    /// The pack's id, or a prefix of its digest.
     pub pack: String,
 }
 
 /// The pack that new battles use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ActivePack {
+    /// The pack's reference, formatted for display.
     pub pack: String,
 }
 

@@ -76,11 +76,14 @@ async fn name_operator(mut request: Request, next: Next) -> Response {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct NodeState {
+    /// The node's id.
     pub node: u64,
+    /// The node's process id.
     pub pid: u32,
     pub(crate) version: String,
     /// The state as reported by `/ready`.
     pub state: String,
+    /// The leader's node id, if a leader is known.
     pub leader: Option<u64>,
     /// Number of player connections.
     pub sockets: usize,
@@ -92,8 +95,11 @@ pub struct NodeState {
 /// Request for a console token.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WantedPass {
+    /// The role that the token grants.
     pub role: Role,
+    /// User name, for the logs.
     pub name: String,
+    /// Lifetime of the token, in hours.
     pub hours: u64,
 }
 
@@ -102,14 +108,17 @@ pub struct WantedPass {
 pub struct ConsolePass {
     /// URL of the console, including the token.
     pub url: String,
+    /// Expiry time of the token, in UTC.
     pub until: String,
 }
 
 /// The cluster's members, and the reasons why this node cannot serve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterState {
+    /// The members, as seen by this node.
     #[serde(flatten)]
     pub view: MembersView,
+    /// Reasons why the node cannot serve at the moment.
     #[serde(default, rename = "waitsFor")]
     pub waits_for: Vec<String>,
 }
@@ -184,7 +193,9 @@ async fn members(State(of): State<Operated>) -> Json<ClusterState> {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ChangeOrder {
+    /// The membership change to make.
     pub change: Change,
+    /// Timeout for the change, in milliseconds.
     pub timeout_ms: u64,
 }
 

@@ -23,6 +23,7 @@ const CLOSE_TRIES: usize = 50;
 /// Result of an action, as a sentence.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Done {
+    /// The result, for display.
     pub message: String,
 }
 
@@ -36,6 +37,7 @@ pub(super) struct NewLeader {
 /// Another player, by id or unique name.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Other {
+    /// The other player's id or unique name.
     pub other: String,
 }
 
@@ -126,6 +128,7 @@ pub(super) async fn block(
 /// Result of erasing a player, as a sentence and as a machine-readable receipt.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Erased {
+    /// The result, for display.
     pub message: String,
     #[serde(flatten)]
     pub(crate) receipt: Receipt,

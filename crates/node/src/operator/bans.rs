@@ -15,15 +15,19 @@ use crate::rest::App;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Whom {
+    /// The player's id or unique name.
     pub player: Option<String>,
+    /// An IP address, or a network in CIDR notation.
     pub network: Option<String>,
 }
 
 /// A request to ban a player or network.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct WantedBan {
+    /// The player or network to ban.
     #[serde(flatten)]
     pub whom: Whom,
+    /// Reason for the ban. May be empty.
     #[serde(default)]
     pub reason: String,
     /// Duration of the ban. Until it is lifted if absent.

@@ -15,6 +15,7 @@ use crate::rest::App;
 pub struct Battles {
     /// Total number of stored reports.
     pub total: u64,
+    /// The battles on this page.
     pub battles: Vec<BattleRow>,
 }
 
@@ -22,11 +23,15 @@ pub struct Battles {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BattleRow {
+    /// The battle's id.
     pub battle_id: String,
     pub(crate) room_id: Option<String>,
+    /// Players A and B.
     pub players: [Side; 2],
+    /// Start time, in UTC.
     pub started_at: String,
     pub(crate) ended_at: Option<String>,
+    /// Duration in seconds, once the battle has ended.
     pub seconds: Option<u32>,
     /// The winner's player id.
     pub winner: Option<String>,

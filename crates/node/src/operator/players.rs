@@ -20,6 +20,7 @@ const NAMESAKES_SHOWN: usize = 10;
 pub struct Players {
     /// Total number of matching players.
     pub total: usize,
+    /// The listed players.
     pub players: Vec<PlayerRow>,
 }
 
@@ -39,14 +40,21 @@ pub struct PlayerRow {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlayerAbout {
+    /// The player's id.
     pub player_id: String,
+    /// The player's name.
     pub player_name: String,
+    /// Whether the player is registered rather than a guest.
     pub is_registered: bool,
+    /// Creation time of the account, in UTC.
     pub created_at: String,
+    /// The player's connected sessions.
     pub sessions: Vec<Connected>,
     /// Room of the player's current battle.
     pub room_id: Option<String>,
+    /// The player's ticket in the queue, if any.
     pub ticket: Option<Waiting>,
+    /// Battle statistics, if there are any.
     pub stats: Option<Stats>,
     /// Ratings, best first.
     #[serde(default)]

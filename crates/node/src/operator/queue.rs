@@ -14,6 +14,7 @@ use crate::rest::{self, App, Explained, Moment, Waiting};
 pub struct Queue {
     /// Total number of tickets.
     pub total: usize,
+    /// The listed tickets, oldest first.
     pub tickets: Vec<Ticket>,
 }
 

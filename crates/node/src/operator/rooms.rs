@@ -20,6 +20,7 @@ use crate::rest::App;
 pub struct Rooms {
     /// Total number of matching rooms.
     pub total: usize,
+    /// The listed rooms.
     pub rooms: Vec<RoomRow>,
 }
 
@@ -27,15 +28,20 @@ pub struct Rooms {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RoomRow {
+    /// The room's id.
     pub room_id: String,
     /// `waiting` until both players are ready, then `active`, then `ended`.
     pub state: String,
     /// The room's coordinator.
     pub home: u64,
     pub(crate) pack: String,
+    /// Number of inputs so far.
     pub inputs: usize,
+    /// Start time, in UTC.
     pub started_at: String,
+    /// Players A and B.
     pub players: [Seated; 2],
+    /// The result, once the battle has ended.
     pub end: Option<RoomEnd>,
 }
 

@@ -45,7 +45,9 @@ struct WhoParams {
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Explained {
+    /// The player's id.
     pub player_id: String,
+    /// The player's name.
     pub player_name: String,
     /// The room of the player's current battle, or null if there is none.
     #[schema(required = true)]

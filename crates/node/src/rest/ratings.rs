@@ -32,6 +32,7 @@ use rows::{BoardRow, GameRow, RatingRow, StatisticsRow};
 const BOARD_DEFAULT: usize = 50;
 /// Default number of battles in a player's history.
 const GAMES_DEFAULT: usize = 20;
+/// Maximum `limit` for a leaderboard or a player's rating history.
 pub const LIMIT_MAX: usize = 100;
 
 /// Returns this module's routes.

@@ -16,6 +16,7 @@ use crate::records::Answer;
 
 /// How long a request for one report waits for its messages if the battle has just ended.
 pub const RENDER_PATIENCE: Duration = Duration::from_secs(1);
+/// Interval at which a waiting request checks whether the report's messages are ready.
 pub const RENDER_POLL: Duration = Duration::from_millis(20);
 
 /// Read access to battle reports.
@@ -60,7 +61,9 @@ pub struct Side {
 /// The end time and duration of a reported battle (contract 6.2).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct End {
+    /// Wall-clock time at which the battle ended.
     pub at: WallTime,
+    /// Duration of the battle, in seconds.
     pub seconds: u32,
 }
 
@@ -212,7 +215,10 @@ pub struct Page<T> {
 /// A player search result, with the player's battle statistics.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FoundPlayer {
+    /// The player's id.
     pub id: String,
+    /// The player's name.
     pub name: String,
+    /// The player's battle statistics.
     pub stats: PlayerStats,
 }

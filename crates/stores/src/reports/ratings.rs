@@ -37,7 +37,9 @@ const PIECE: u64 = 50;
 /// A player's rating and rank in one rule set.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rated {
+    /// The rule set's id.
     pub rule_set: RuleSetId,
+    /// The player's rating in this rule set.
     pub rating: Rating,
     /// One plus the number of players with a higher rating.
     pub rank: u64,
@@ -46,17 +48,24 @@ pub struct Rated {
 /// A row of a leaderboard.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Placed {
+    /// The player's id.
     pub player: String,
+    /// The player's name.
     pub name: String,
+    /// The player's rating in the leaderboard's rule set.
     pub rating: Rating,
 }
 
 /// Statistics over all ratings of one rule set. All zero if there are none.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RatingStatistics {
+    /// Number of rated players.
     pub players: u64,
+    /// Mean rating.
     pub average: f64,
+    /// Highest rating.
     pub highest: u32,
+    /// Lowest rating.
     pub lowest: u32,
     /// Sum of all players' games, so each battle counts twice.
     pub games: u64,

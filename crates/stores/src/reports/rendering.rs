@@ -61,9 +61,13 @@ pub struct ReportBody {
 
 /// The data needed to replay a battle.
 pub struct Played {
+    /// The battle's room.
     pub room: RoomId,
+    /// The setup from which the battle started.
     pub setup: Arc<BattleSetup>,
+    /// The battle's rule set, if it has one.
     pub rule_set: Option<RuleSetId>,
+    /// The battle's inputs, in order.
     pub inputs: Vec<NumberedInput>,
 }
 

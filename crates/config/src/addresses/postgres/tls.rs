@@ -5,13 +5,17 @@ use std::path::PathBuf;
 /// Value of `sslmode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
+    /// Never use TLS.
     Disable,
     /// Use TLS only if the server requires it.
     Allow,
     /// Use TLS unless the server does not support it.
     Prefer,
+    /// Always use TLS.
     Require,
+    /// Always use TLS, and verify the server certificate against a CA.
     VerifyCa,
+    /// Like `VerifyCa`, and also verify the host name.
     VerifyFull,
 }
 
@@ -63,7 +67,9 @@ impl Authorities {
 /// TLS options requested by a connection string.
 #[derive(Clone, Debug)]
 pub struct Wish {
+    /// Value of `sslmode`.
     pub mode: Mode,
+    /// Trusted CAs, from `sslrootcert`.
     pub authorities: Option<Authorities>,
     /// Paths of the client certificate and its key.
     pub client: Option<(String, String)>,

@@ -16,6 +16,7 @@ const LOOK_MAX: usize = 200;
 #[serde(rename_all = "camelCase")]
 #[schema(as = QueueTicket)]
 pub struct Waiting {
+    /// The id of the session that joined the queue.
     pub session_id: String,
     /// The rule set. Only players waiting for the same one are paired. Null until the cluster's upgrade is complete;
     /// until then there is a single queue.

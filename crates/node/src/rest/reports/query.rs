@@ -6,7 +6,9 @@ use axum::http::{StatusCode, Uri};
 use super::{Refused, refused};
 
 const PAGE_DEFAULT: usize = 20;
+/// Maximum `limit` for a page of results.
 pub const PAGE_MAX: usize = 100;
+/// Maximum `limit` for a player search.
 pub const FOUND_MAX: usize = 50;
 /// Maximum length of a search term. It exceeds any name in any letter case, so truncation does not change the result.
 pub const TERM_BYTES_MAX: usize = 1_024;

@@ -23,6 +23,7 @@ pub enum Role {
 pub struct Pass {
     #[serde(rename = "type")]
     kind: String,
+    /// The role that the token grants.
     pub role: Role,
     /// User name, for the logs.
     pub name: String,
@@ -31,6 +32,7 @@ pub struct Pass {
 }
 
 impl Pass {
+    /// Creates claims that expire at `until_s`, in seconds since the Unix epoch.
     pub fn new(role: Role, name: String, until_s: u64) -> Self {
         Self { kind: CONSOLE.to_owned(), role, name, exp: until_s }
     }

@@ -7,13 +7,21 @@ use tokio_postgres::types::{ToSql, Type};
 /// A statement parameter with its SQL type.
 #[derive(Clone, Debug)]
 pub enum Value<'a> {
+    /// A `text`, or null.
     Text(Option<Cow<'a, str>>),
+    /// A `text[]`.
     Texts(Vec<String>),
+    /// A `bytea`.
     Bytes(Vec<u8>),
+    /// An `int4`.
     Int(i32),
+    /// An `int4[]`.
     Ints(Vec<i32>),
+    /// An `int8`.
     Long(i64),
+    /// An `int8[]`.
     Longs(Vec<i64>),
+    /// A `float8`.
     Float(f64),
 }
 
